@@ -68,6 +68,8 @@ export class TestFiles implements TestRecord {
   }
 
   add({screenshot, ...complete}: BackupTest): string | undefined {
+    // Tests are saved by VMID, so that of an upload would count for an unrelated guest.
+    if (complete.backup?.uploaded) return undefined
     const test = {...complete, reason: complete.reason.slice(0, MAX_REASON_LENGTH)}
     const text = `${JSON.stringify({cluster: this.#cluster(), endpoints: this.endpoints, test})}\n`
     const file = path.join(this.#folder, `${test.vmid}-${hashOf(text)}.json`)

@@ -17,6 +17,10 @@ export const restoreFlags = {
     exclusive: ['in-place'],
     min: 100,
   }),
+  'keep-identity': Flags.boolean({
+    description: 'Keep the name, MAC addresses and network under a free VMID, or the one in --vmid.',
+    exclusive: ['in-place'],
+  }),
   ...duplicateFlag,
   'in-place': Flags.boolean({
     description: 'Overwrite the original guest, after you type its name to confirm.',
@@ -121,7 +125,9 @@ export function restoreRequest(
     ...defined({
       start: flags.start,
       keepNetwork: flags['keep-network'],
-      keepMounts: flags['keep-mounts'],
+      keepIdentity: flags['keep-identity'],
+      // On another server, the path of a bind mount may hold unrelated data.
+      keepMounts: flags['keep-mounts'] ?? (flags['keep-identity'] ? false : undefined),
       pool: flags.pool,
       bandwidthKib: flags.bandwidth,
     }),

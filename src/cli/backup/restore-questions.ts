@@ -5,6 +5,7 @@ import {naturalOrder} from '../../domain/text/natural-order.js'
 
 const AS_COPY = {value: 'copy', text: 'Restore as a new guest', details: 'the original is not changed'}
 const BRING_BACK = {value: 'return', text: 'Bring back the deleted guest', details: 'with its VMID and its network'}
+const MOVE = {value: 'move', text: 'Move the guest here', details: 'with its name and its network, and a free VMID'}
 const OVERWRITE = {
   value: 'in-place',
   text: 'Overwrite the original',
@@ -37,7 +38,10 @@ export function restoreQuestions(
     {
       key: '?way',
       ask: 'How do you want to restore it?',
-      choices: (answers) => (isDeleted(answers) ? [BRING_BACK, AS_COPY] : [AS_COPY, OVERWRITE]),
+      choices: (answers) => {
+        if (chosen(answers)?.uploaded) return [MOVE, AS_COPY]
+        return isDeleted(answers) ? [BRING_BACK, AS_COPY] : [AS_COPY, OVERWRITE]
+      },
     },
     {
       key: '--as',
@@ -46,6 +50,7 @@ export function restoreQuestions(
       usual: () => undefined,
       check: (name) => (name === given?.guest ? 'this is the name of the original' : undefined),
     },
+    {key: '--keep-identity', follows: (answers) => (isWay('move')(answers) ? ['yes'] : [])},
     {key: '--in-place', follows: (answers) => (isWay('in-place')(answers) ? ['yes'] : [])},
     {key: '--stop', follows: (answers) => (isWay('in-place')(answers) ? ['yes'] : [])},
   ]

@@ -1,3 +1,5 @@
+import {hasUploadMark} from './upload-mark.js'
+
 const MARK = /\(homelab (\d{8}-\d{6}-(?:[0-9a-z]{4}|pve)) ([\w.-]+)\)/
 
 /**
@@ -10,16 +12,21 @@ export function markOf(run: string, service: string): string {
 
 /** Returns the run that made a backup of this service; undefined if the backup belongs to another service, or has no mark. */
 export function runIn(notes: string | undefined, service: string): string | undefined {
-  const [, run, marked] = MARK.exec(notes ?? '') ?? []
+  const [, run, marked] = markIn(notes) ?? []
   return marked === service ? run : undefined
 }
 
 /** Returns the service in the mark of a backup; undefined if it has no mark. */
 export function serviceIn(notes: string | undefined): string | undefined {
-  return MARK.exec(notes ?? '')?.[2]
+  return markIn(notes)?.[2]
 }
 
 /** True if the autopilot created the backup, for any service. */
 export function isByAutopilot(notes: string | undefined): boolean {
-  return MARK.test(notes ?? '')
+  return markIn(notes) !== null
+}
+
+/** An upload keeps its notes, but a mark in them is from the autopilot of another server. */
+function markIn(notes = ''): RegExpExecArray | null {
+  return hasUploadMark(notes) ? null : MARK.exec(notes)
 }

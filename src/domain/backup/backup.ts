@@ -12,6 +12,7 @@ export interface Backup {
    * `pbs:backup/ct/200/2026-01-02T03:04:05Z`.
    */
   readonly volume: string
+  /** Absent if the backup belongs to no guest of this cluster: an upload, or a renamed archive. */
   readonly vmid?: number
   /** The current name of the guest. */
   readonly guest?: string
@@ -25,6 +26,8 @@ export interface Backup {
   readonly notes?: string
   /** True for the backup taken before an in-place restore. A safety copy can only be selected by its volume ID. */
   readonly safetyCopy?: true
+  /** True for an archive from `backup upload`. It has no `vmid`, so it can only be selected by its volume ID. */
+  readonly uploaded?: true
   /** Backup servers only: the result of the last verification. */
   readonly verified?: boolean
   /** True if the backup is encrypted. Backup servers only. */
@@ -58,6 +61,11 @@ export function parseBackupVolume(volume: string): BackupName | undefined {
   const file = /^vzdump-(qemu|lxc|openvz)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\./.exec(rest)
   if (file === null) return {storage, server: false}
   return {storage, type: file[1] === 'qemu' ? 'qemu' : 'lxc', vmid: Number(file[2]), server: false}
+}
+
+/** The VMID that the guest had when it was backed up. For an upload, an unrelated guest may have it in this cluster. */
+export function originalVmid({vmid, volume}: Pick<Backup, 'vmid' | 'volume'>): number | undefined {
+  return vmid ?? parseBackupVolume(volume)?.vmid
 }
 
 /** The volume id of an archive in a task log: a path, or `ct/200/…` on a backup server. */
@@ -165,7 +173,13 @@ function seeBackups(): string {
 }
 
 /** Names the guest of a backup, e.g. `VM 101` or `container 200`. The guest may have been deleted. */
-export function ownerLabel({guest, type, vmid}: Pick<Backup, 'guest' | 'type' | 'vmid'>): string {
+export function ownerLabel({
+  guest,
+  type,
+  uploaded,
+  vmid,
+}: Pick<Backup, 'guest' | 'type' | 'uploaded' | 'vmid'>): string {
+  if (uploaded) return `an uploaded ${guestNoun(type)}`
   if (vmid === undefined) return 'an unknown guest'
   const numbered = `${guestNoun(type)} ${vmid}`
   return guest === undefined ? numbered : `${guest} (${numbered})`

@@ -23,7 +23,7 @@ export interface StorageMap {
 }
 
 /**
- * `copy`: next to the original. `return`: a deleted guest gets its own VMID back. `in-place`: overwrites the guest.
+ * `copy`: next to the original. `return`: a deleted or moved guest keeps its identity. `in-place`: overwrites the guest.
  * A copy must not interfere with the original: it gets new MAC addresses, no network, no directories of the node, and does not start at boot.
  */
 export type RestoreKind = 'copy' | 'in-place' | 'return'

@@ -12,7 +12,7 @@ export type RecordedTest = Pick<
 export interface TestRecord {
   /** Saves the cluster's ID, so that the tests from its other addresses are listed too, even offline. */
   setCluster(id: string): void
-  /** Saves a test, and deletes outdated ones. Returns a warning if it could not be saved. */
+  /** Saves a test unless it is of an upload, and deletes outdated ones. Returns a warning if it could not be saved. */
   add(test: BackupTest): string | undefined
   /** Returns the tests without their screenshots, latest first. */
   list(): BackupTest[]
@@ -95,6 +95,7 @@ export function hasBootedBefore(
   tests: readonly RecordedTest[],
   {backup, name, type, vmid}: Pick<BackupTest, 'backup' | 'name' | 'type' | 'vmid'>,
 ): boolean {
+  if (backup?.uploaded) return false
   return tests
     .filter((test) => test.vmid === vmid && test.type === type && test.name === (name ?? test.name))
     .some((test) => test.result === 'booted' && backup && test.backup && test.backup.time <= backup.time)

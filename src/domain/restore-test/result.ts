@@ -23,7 +23,7 @@ export interface BackupTest extends GuestRef {
   /** ISO 8601 UTC. */
   readonly testedAt: string
   /** Absent if the guest has no backup. */
-  readonly backup?: Pick<Backup, 'sizeBytes' | 'time' | 'volume'>
+  readonly backup?: Pick<Backup, 'sizeBytes' | 'time' | 'uploaded' | 'volume'>
   /** The node of the test guest. */
   readonly node?: string
   /** `live`: the test ended before the whole backup was read. Absent if nothing was restored. */

@@ -19,6 +19,7 @@ import {
   requestTask,
   type Fields,
 } from '../reply.js'
+import {hasUploadMark} from '../../domain/backup/upload-mark.js'
 
 /** The settings of a node's `vzdump.conf`, and the retention of the storage. */
 interface BackupDefaults {
@@ -108,6 +109,7 @@ export class BackupRepository extends VolumeApi {
     )
   }
 
+  /** @param vmid the VMID in the names of the backups, which also matches uploads */
   list(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {
     return this.content('backups', node, storage, {content: 'backup', vmid}).map((rows) =>
       rows.map((row) => volumeFrom(row)),
@@ -180,11 +182,14 @@ function pruneQuery({keep, type, vmid}: PruneSelection) {
 function volumeFrom(row: Fields): BackupVolume {
   const volume = asText(row.volid) ?? ''
   const name = parseBackupVolume(volume)
+  const isUpload = hasUploadMark(asText(row.notes))
   const verification =
     typeof row.verification === 'object' && row.verification !== null ? (row.verification as Fields) : undefined
   return defined({
     volume,
-    vmid: asNumber(row.vmid) ?? name?.vmid,
+    // Backups are matched to guests by VMID, so without one, an upload cannot count for any guest.
+    vmid: isUpload ? undefined : (asNumber(row.vmid) ?? name?.vmid),
+    uploaded: isUpload || undefined,
     type: name?.type ?? asGuestType(row.subtype),
     time: asNumber(row.ctime) ?? 0,
     sizeBytes: asNumber(row.size),

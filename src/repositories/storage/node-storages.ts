@@ -6,6 +6,7 @@ import {StorageRepository} from './storages.js'
 import {stalledFailure, VolumeApi} from './volume-api.js'
 import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
 import {allowsContent, broadContentType, hasGuestVolumes, narrowestContent} from '../../domain/storage/content.js'
+import {hasUploadMark} from '../../domain/backup/upload-mark.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */
@@ -26,6 +27,7 @@ export interface Volume {
   readonly sizeBytes?: number
   /** Only known for directories, not for LVM, ZFS and backup servers. */
   readonly usedBytes?: number
+  /** Absent for an uploaded backup, which belongs to no guest of this cluster. */
   readonly vmid?: number
   readonly guestType?: 'lxc' | 'qemu'
   /** ISO 8601 UTC. */
@@ -150,7 +152,7 @@ function volumeFrom(row: Fields): Volume {
     format: asText(row.format),
     sizeBytes: asNumber(row.size),
     usedBytes: asNumber(row.used),
-    vmid: asNumber(row.vmid),
+    vmid: hasUploadMark(asText(row.notes)) ? undefined : asNumber(row.vmid),
     guestType: asGuestType(row.subtype),
     createdAt: timeFrom(row.ctime),
     parent: asText(row.parent),

@@ -335,8 +335,8 @@ function failureHint({backup, older}: Subject): string | undefined {
 
 function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {
   if (backup.isErr()) return guest
-  const {sizeBytes, time, volume} = backup.value
-  return {...guest, backup: {volume, time, ...defined({sizeBytes})}}
+  const {sizeBytes, time, uploaded, volume} = backup.value
+  return {...guest, backup: {volume, time, ...defined({sizeBytes, uploaded})}}
 }
 
 function previewOf({plan: planned, subject}: PlannedTest): TestPreview {

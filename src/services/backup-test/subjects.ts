@@ -1,6 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {AuditFacts, GuestFacts} from '../../domain/audit/facts.js'
-import type {Backup} from '../../domain/backup/backup.js'
+import {originalVmid, type Backup} from '../../domain/backup/backup.js'
 import {isUsable} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -87,13 +87,15 @@ function newestOf({backups, foreign, guest}: GuestFacts): Subject {
 }
 
 function subjectOf(backup: Backup, {audited, backups}: AuditFacts): Result<Subject, Failure> {
-  const {time, type, vmid, volume} = backup
+  const {time, type, uploaded, volume} = backup
+  const vmid = originalVmid(backup)
   if (type === undefined || vmid === undefined) {
     return fail('refused', `${volume} was renamed, so its guest is unknown`, {
       hint: 'Restore its name on the node (vzdump-qemu-VMID-DATE…)',
     })
   }
 
+  if (uploaded) return ok({guest: guestRef({type, vmid}), backup: ok(backup)})
   const owner = audited.find((facts) => facts.backups.some((own) => own.volume === volume))
   const older = (owner?.backups ?? backups).find(
     (other) => other.vmid === vmid && other.type === type && other.time < time && isUsable(other),

@@ -9,6 +9,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
+import {withUploadMark} from '../../domain/backup/upload-mark.js'
 
 export interface BackupDetails extends Backup {
   /** Path on the node. */
@@ -93,9 +94,9 @@ export class BackupChangeService extends Service {
     })
   }
 
-  /** @param text empty: remove the notes */
+  /** @param text empty: remove the notes. An upload keeps its mark */
   setNotes(backup: Backup, text: string): ResultAsync<ChangedBackup, Failure> {
-    const desired = text.trimEnd()
+    const desired = (backup.uploaded ? withUploadMark(text) : text).trimEnd()
     const isSo = (details: BackupDetails): boolean => (details.notes ?? '').trimEnd() === desired
     return this.show(backup).andThen((now) => {
       if (isSo(now)) return okAsync({...now, changed: false})
@@ -159,9 +160,9 @@ export class BackupChangeService extends Service {
   }
 }
 
-/** True for backups that the user has protected from deletion. A safety copy is only protected from pruning. */
-function isGuarded(backup: Pick<Backup, 'protected' | 'safetyCopy'>): boolean {
-  return backup.protected && backup.safetyCopy !== true
+/** True for backups that the user has protected from deletion. Safety copies and uploads are only protected from pruning. */
+function isGuarded(backup: Pick<Backup, 'protected' | 'safetyCopy' | 'uploaded'>): boolean {
+  return backup.protected && backup.safetyCopy !== true && backup.uploaded !== true
 }
 
 function protectedBackup(volume: string): Failure {

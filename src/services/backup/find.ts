@@ -151,8 +151,10 @@ export class BackupInventoryService extends Service {
   private volume(volume: string, {node}: BackupPlaces): ResultAsync<Backup, Failure> {
     const name = parseBackupVolume(volume)
     const places = {...(name !== undefined && {storages: [name.storage]}), ...(node !== undefined && {node})}
-    return this.list(places, name?.vmid === undefined ? undefined : [{vmid: name.vmid}]).andThen(
-      ({backups, unseen}) => {
+    return this.cluster
+      .resources(undefined, places.storages ?? 'all')
+      .andThen((resources) => new ResultAsync(this.collect(resources, places, undefined, {vmid: name?.vmid})))
+      .andThen(({backups, unseen}) => {
         const [found, another] = backups.filter((backup) => backup.volume === volume)
         if (found !== undefined && another === undefined) return ok(found)
         if (found !== undefined) {
@@ -164,8 +166,7 @@ export class BackupInventoryService extends Service {
         }
 
         return err(unseen.length > 0 ? notFoundInListed(`backup ${volume}`, unseen) : noVolume(volume))
-      },
-    )
+      })
   }
 
   private ofGuest(reference: BackupReference, places: BackupPlaces): ResultAsync<Backup, Failure> {
@@ -219,7 +220,7 @@ export class BackupInventoryService extends Service {
     // A backup server lists the backups of a single guest faster.
     const [only, another] = owners ?? []
     const vmid = another === undefined ? only?.vmid : undefined
-    const {backups, failures, unseen} = await this.listPlaces(resources, placed.value.requested, {...options, vmid})
+    const {backups, failures, unseen} = await this.listPlaces(resources, placed.value.requested, {vmid, ...options})
     if (failures[0] !== undefined && placed.value.requested.length === 1) return err(failures[0])
     const desired =
       owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))

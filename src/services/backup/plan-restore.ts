@@ -1,7 +1,13 @@
 import {err, ok, okAsync, type ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {ownerLabel, parseBackupAddress, parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
+import {
+  originalVmid,
+  ownerLabel,
+  parseBackupAddress,
+  parseBackupVolume,
+  type Backup,
+} from '../../domain/backup/backup.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
@@ -27,6 +33,7 @@ import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {TakenCheck} from '../create/taken.js'
+import {cardsOf} from '../../domain/guest/address.js'
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
@@ -41,14 +48,16 @@ export class RestorePreparation extends Service {
     return this.steps(async function* () {
       yield* checkRequest(asked)
       const backup = yield* this.#inventory.find(asked.backup, asked.places)
-      const {type, vmid} = backup
+      const {type} = backup
+      const vmid = originalVmid(backup)
       if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
+      if (asked.inPlace && backup.uploaded) return err(uploadInPlace(backup))
       if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
         return err(notLive(backup))
       const {all, from} = asked.settings.storage
       const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
       const resources = yield* this.cluster.current({storages})
-      const request = yield* withTarget(asked, vmid, resources)
+      const request = yield* withTarget(asked, backup, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = storages.flatMap((storage) => unknownStorage(storage, resources.storages) ?? [])[0]
       if (unknown !== undefined) return err(unknown)
@@ -82,6 +91,7 @@ export class RestorePreparation extends Service {
       const {backup, plan, request, resources} = base
       const {allowDuplicate, memoryCeiling, overcommit = true, vmidsOn} = request
       if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
+      yield* await this.#checkKeptAddresses(base)
       const inherited = yield* await this.#inheritedAddresses(base)
       const settings = {
         memoryBytes: startMemory(base.type, plan.memoryBytes),
@@ -117,6 +127,16 @@ export class RestorePreparation extends Service {
         warnings: [...plan.warnings, ...warnings, ...inherited, ...namesakes],
       }))
     })
+  }
+
+  /** A guest that moves here keeps its MAC addresses and static IP addresses, so no other guest may have them. */
+  async #checkKeptAddresses({backup, kind, plan, request, resources, type}: Draft): Promise<Result<void, Failure>> {
+    const isMoved = kind === 'return' && (request.keepIdentity === true || backup.uploaded === true)
+    if (!isMoved || request.allowDuplicate === true || request.isIsolatedLater === true) return ok()
+    const cards = cardsOf(type, {...plan.saved.values, ...plan.parameters})
+    const kept = cards.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))
+    const free = await this.pve.service(TakenCheck).addresses(kept, resources)
+    return free.mapErr((taken) => ({...taken, hint: 'Change the address of that guest, or add --allow-duplicate'}))
   }
 
   /** A copy on another bridge only gets warnings, because `--bridge` usually names an isolated network. */
@@ -208,12 +228,20 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
 /** Without a target, a deleted guest gets its VMID back. Fails with `usage` if that VMID is in use. */
 function withTarget(
   request: RestoreRequest,
+  backup: Backup,
   vmid: number,
   {guests}: ClusterResources,
 ): Result<RestoreRequest, Failure> {
-  if (request.inPlace || request.name !== undefined || request.vmid !== undefined) return ok(request)
+  if (request.inPlace || request.keepIdentity || request.name !== undefined || request.vmid !== undefined)
+    return ok(request)
   const holder = guests.find((guest) => guest.vmid === vmid)
   if (holder === undefined) return ok({...request, vmid})
+  if (backup.uploaded) {
+    return fail('usage', `missing restore target: VMID ${vmid} belongs to ${guestLabel(holder)}`, {
+      hint: uploadHint(backup),
+    })
+  }
+
   const name = otherName(request, holder)
   if (name !== undefined) {
     return fail('usage', `missing restore target: VMID ${vmid} now belongs to ${guestLabel(holder)}`, {
@@ -233,7 +261,7 @@ function kindOf(
   type: GuestType,
   {guests}: ClusterResources,
 ): Result<RestoreKind, Failure> {
-  const isOriginal = request.recovery !== undefined || request.vmid === vmid
+  const isOriginal = request.recovery !== undefined || request.keepIdentity === true || request.vmid === vmid
   const newGuestKind = isOriginal ? 'return' : 'copy'
   if (request.done !== undefined) return ok(request.inPlace ? 'in-place' : newGuestKind)
   if (request.inPlace) {
@@ -263,7 +291,9 @@ function kindOf(
   const holder = request.vmid === undefined ? undefined : guests.find((guest) => guest.vmid === request.vmid)
   if (holder !== undefined) {
     return fail('vmid-conflict', `VMID ${holder.vmid} is used by ${guestLabel(holder)} on ${holder.node}`, {
-      hint: 'For a copy with a free VMID: --as NAME, without --vmid',
+      hint: request.keepIdentity
+        ? 'For a free VMID, omit --vmid'
+        : 'For a copy with a free VMID: --as NAME, without --vmid',
       details: {vmid: holder.vmid, holder: {vmid: holder.vmid, node: holder.node}},
     })
   }
@@ -302,6 +332,17 @@ function unknownOwner(backup: Backup): Failure {
     hint: 'Restore its name on the node (vzdump-qemu-VMID-DATE…), or use qmrestore or pct restore there',
     details: {volume: backup.volume},
   })
+}
+
+function uploadInPlace(backup: Backup): Failure {
+  return failure('conflict', `cannot restore ${backup.volume} in place: an upload belongs to no guest on this server`, {
+    hint: uploadHint(backup),
+    details: {volume: backup.volume, reason: 'other-guest'},
+  })
+}
+
+function uploadHint({volume}: Backup): string {
+  return `To restore it with a free VMID: homelab proxmox backup restore ${shellWord(volume)} --keep-identity`
 }
 
 function notLive(backup: Backup): Failure {

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
@@ -15,7 +15,7 @@ import {
 } from '../../domain/backup/retention.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {isTimeZone} from '../../domain/time/zone.js'
-import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
+import {BackupRepository, type BackupVolume, type PruneEntry} from '../../repositories/storage/backups.js'
 import {BackupChangeService} from './change.js'
 import {backupStoragesToList, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -153,12 +153,19 @@ export class BackupPruneService extends Service {
       entries.push(...decided.value)
     }
 
+    const listed = await this.backups.list(node, storage)
+    if (listed.isErr()) return err(listed.error)
     const checkFutureDates = request.trustServer ? undefined : this.checkFutureDates(storage, entries)
-    if (checkFutureDates !== undefined) return err(checkFutureDates)
-    const checked = request.trustServer ? ok(undefined) : await this.compare(node, storage, entries, rules.value)
+    const refusal = unprotectedUpload(listed.value, entries) ?? checkFutureDates
+    if (refusal !== undefined) return err(refusal)
+    const checked = request.trustServer
+      ? ok(undefined)
+      : await this.compare(node, storage, entries, listed.value, rules.value)
     if (checked.isErr()) return err(checked.error)
     const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests, request.trustServer)
-    return foreignVolumes.map((volumes) => plansOf(entries, {keep, node, storage}, volumes))
+    const uploads = new Set(listed.value.filter(({uploaded}) => uploaded).map(({volume}) => volume))
+    const owned = entries.filter(({volume}) => !uploads.has(volume))
+    return foreignVolumes.map((volumes) => plansOf(owned, {keep, node, storage}, volumes))
   }
 
   /** Returns the volumes that the server would delete only because it counts all backups with one VMID as those of one guest. */
@@ -267,16 +274,12 @@ export class BackupPruneService extends Service {
     node: string,
     storage: string,
     entries: readonly PruneEntry[],
+    listed: readonly BackupVolume[],
     keep: Retention,
   ): Promise<Result<void, Failure>> {
-    const [zone, listed] = await Promise.all([
-      this.nodes.timeZone(node).orElse(() => okAsync(undefined)),
-      this.backups.list(node, storage),
-    ])
-    const timeZone = zone.unwrapOr(undefined)
+    const timeZone = await this.nodes.timeZone(node).unwrapOr(undefined)
     if (timeZone === undefined || !isTimeZone(timeZone)) return ok(undefined)
-    if (listed.isErr()) return err(listed.error)
-    const guarded = new Map(listed.value.map((row) => [row.volume, row.protected]))
+    const guarded = new Map(listed.map((row) => [row.volume, row.protected]))
     const own = decideRetention(
       entries.map((entry) => ({
         entry,
@@ -331,6 +334,23 @@ function plansOf(
   }
 
   return [...groups.values()]
+}
+
+/** Refuses to prune if the server would count an upload among the backups of the guest that has its VMID. */
+function unprotectedUpload(listed: readonly BackupVolume[], entries: readonly PruneEntry[]): Failure | undefined {
+  const upload = listed.find(
+    (row) => row.uploaded && !row.protected && entries.some(({volume}) => volume === row.volume),
+  )
+  if (upload === undefined) return undefined
+  const {volume} = upload
+  return failure(
+    'refused',
+    `the upload ${volume} is not protected, so it would count as a backup of another guest; nothing was deleted`,
+    {
+      hint: `Delete it, or protect it: homelab proxmox backup protect ${shellWord(volume)}`,
+      details: {reason: 'unprotected-upload', volume},
+    },
+  )
 }
 
 function noRules(storage: string): Failure {

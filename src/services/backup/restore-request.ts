@@ -21,6 +21,8 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   /** Default: the best node. */
   readonly node?: string
   readonly settings: Omit<RestoreTarget, 'keepMounts' | 'keepNetwork' | 'kind' | 'name'>
+  /** Keep the name, the MAC addresses and the network under `vmid`, or under a free VMID. */
+  readonly keepIdentity?: boolean
   /** Whether the NICs stay connected. Default: false for a clone. */
   readonly keepNetwork?: boolean
   readonly keepMounts?: boolean

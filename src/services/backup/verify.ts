@@ -147,7 +147,9 @@ export class BackupVerification extends Service {
   private async volumes(guest: Guest, {shared, storage}: StorageState): Promise<Result<Backup[], Failure>> {
     const {backups, cluster} = this
     const at = (node: string) =>
-      backups.list(node, storage, guest.vmid).map((rows) => rows.map((row) => backupFrom(row, {node, shared, storage})))
+      backups
+        .list(node, storage, guest.vmid)
+        .map((rows) => rows.filter(({uploaded}) => !uploaded).map((row) => backupFrom(row, {node, shared, storage})))
     const listed = await at(guest.node)
     if (listed.isOk() || !shared) return listed
     const resources = await cluster.resources('storage')

@@ -23,10 +23,11 @@ import {withCreatedAt} from '../../../domain/time/output.js'
 
 export default class BackupRestore extends BaseCommand {
   static override summary = 'Restore a VM or container from a backup.'
-  static override description = `You can restore a backup in three ways:
+  static override description = `You can restore a backup in four ways:
 - As a new guest: use --as NAME, or --vmid with a new VMID.
 - Over the original guest: use --in-place.
 - To bring back a deleted guest unchanged: use none of these flags, or --vmid with its old VMID.
+- To move a guest from another server: use --keep-identity. It is refused if another guest has the same name, MAC address or static IP address. Bind mounts need --keep-mounts.
 
 Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 
@@ -74,7 +75,9 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
   }
 
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
-    const isSettled = ['as', 'in-place', 'vmid'].some((name) => flags[name] !== undefined && flags[name] !== false)
+    const isSettled = ['as', 'in-place', 'keep-identity', 'vmid'].some(
+      (name) => flags[name] !== undefined && flags[name] !== false,
+    )
     if (args['backup'] !== undefined && isSettled) return []
     const inventory = await this.use(BackupInventoryService)
     const named = args['backup'] as string | undefined

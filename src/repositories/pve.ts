@@ -20,6 +20,8 @@ export interface ExternalNetwork {
   readonly jumpProbe?: () => Promise<Result<PortProbe | undefined, Failure>>
   /** True if SSH and probes are real even for a simulator. */
   readonly allowsRealHosts?: boolean
+  /** Returns the IP addresses of a host name or address; none if the lookup fails. */
+  resolve(host: string): Promise<string[]>
   /** Reads a small text from the web. */
   fetchText(url: string, signal?: AbortSignal): PromiseLike<Result<string, Failure>>
 }

@@ -11,5 +11,10 @@ export const outside: ExternalNetwork = {
     format: async (...image) => (await import('./image-reader.js')).imageReader.format(...image),
     open: async (...image) => (await import('./image-reader.js')).imageReader.open(...image),
   },
+  async resolve(host) {
+    const {lookup} = await import('node:dns/promises')
+    const found = await lookup(host, {all: true}).catch(() => [])
+    return found.map(({address}) => address)
+  },
   fetchText: async (...source) => (await import('./fetch-text.js')).textFetcher()(...source),
 }

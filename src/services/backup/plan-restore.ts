@@ -34,6 +34,7 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {TakenCheck} from '../create/taken.js'
 import {cardsOf} from '../../domain/guest/address.js'
+import {checkNotOwnConnection} from './own-connection.js'
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
@@ -181,6 +182,7 @@ export class RestorePreparation extends Service {
       const config = yield* this.guests.config(target)
       const status = yield* this.guests.status(target)
       const running = status !== 'stopped'
+      if (running) yield* await checkNotOwnConnection(this.pve, target)
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
       const replaced = replacedVolumes(target, config, saved)

@@ -1,6 +1,6 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
-import {topicOf, guestLabel} from '../../domain/guest.js'
+import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {utcText} from '../../domain/time/zone.js'
 import type {BackupMade} from './verify.js'
@@ -23,7 +23,7 @@ export function restoreSteps(prepared: PreparedRestore): string {
     ...(target === undefined
       ? [`restore ${label} on ${node} from ${source}`]
       : [
-          ...(running ? [`stop ${guestLabel(target)} on ${node}`] : []),
+          ...(running ? [stopStep(target)] : []),
           ...(safetyCopy ? [`make a safety copy on ${safetyStorage}`] : []),
           `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
         ]),
@@ -32,6 +32,11 @@ export function restoreSteps(prepared: PreparedRestore): string {
     ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
     ...(start ? ['start the guest'] : []),
   ].join('\n')
+}
+
+/** The first step of a restore over a running guest, which may be the VPN gateway or the tunnel that the login uses. */
+export function stopStep(guest: Guest): string {
+  return `stop ${guestLabel(guest)} on ${guest.node}; your connection to Proxmox VE must survive this`
 }
 
 /** Lists the settings that a restore as root takes from the backup, so that the user can review them. */

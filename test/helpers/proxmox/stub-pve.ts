@@ -24,6 +24,7 @@ export class StubPve extends Pve {
     super({endpoints: {}, isSimulator: () => false, serverTime: () => clock.now()} as Connection, clock, {
       probe: {tcp: async () => ({ok: true, seen: ''}), http: async () => ({ok: true, seen: ''})},
       images: imageReader,
+      resolve: async () => [],
       fetchText: () => okAsync(''),
     })
     const cluster = this.stub(Inventory)

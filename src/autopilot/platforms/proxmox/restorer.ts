@@ -12,7 +12,7 @@ import {otherGuestWarning} from '../../../services/backup/in-place.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
-import {restoredText, restoreSteps, rootSteps} from '../../../services/backup/restore-text.js'
+import {restoredText, restoreSteps, rootSteps, stopStep} from '../../../services/backup/restore-text.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {
   RestoreContext,
@@ -34,6 +34,7 @@ import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
 import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
+import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -98,12 +99,15 @@ function plan(
     // archive. That configuration can be read only after the archive is uploaded to a Proxmox storage.
     const {vmid} = yield* archiveNameOf(service, backup)
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
+    const isRunning = overwritten !== undefined && overwritten.status !== 'stopped'
+    if (isRunning) yield* await checkNotOwnConnection(pve, overwritten)
     const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
     const needs = yield* settingsNeedingRoot(pve, recorded)
     const text = [
       overwritten === undefined
         ? `would upload ${backup.volume} to the cluster, and restore it`
         : `would upload ${backup.volume} to the cluster, and restore it over ${guestLabel(overwritten)}`,
+      ...(isRunning ? [stopStep(overwritten)] : []),
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
     const warnings = overwritten === undefined ? [] : await identityWarnings(pve, overwritten, backup)

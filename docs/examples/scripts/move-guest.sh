@@ -1,0 +1,60 @@
+#!/usr/bin/env bash
+# Moves a VM or container from the current context to another one. The original is kept, but stays off.
+set -euo pipefail
+
+usage='usage: move-guest.sh GUEST TARGET_CONTEXT'
+guest=${1:?$usage}
+target=${2:?$usage}
+backup_storage=${BACKUP_STORAGE:-local} # On the old server; not a Proxmox Backup Server.
+disk_storage=${DISK_STORAGE:-}          # On the new server. Default: the storages with the same names.
+folder=${FOLDER:-.}                     # On this machine, with space for the archive.
+
+old() { homelab proxmox "$@"; }
+new() { homelab --context "$target" proxmox "$@"; }
+refuse() {
+  echo "cannot move $guest: $1" >&2
+  exit 8
+}
+
+if [[ $guest =~ ^[0-9]+$ ]]; then selector=vmid=$guest; else selector=name=$guest; fi
+kind=$(old lxc list --selector "$selector" --jq 'if length > 0 then "lxc" else "vm" end')
+facts=$(old "$kind" show "$guest" --jq '"\(.vmid) \(.status) \(.haState // "ignored") \(.name)"')
+read -r vmid status ha_state name <<< "$facts"
+
+[[ $ha_state == ignored ]] || refuse 'HA manages it, and could start it again. Remove it from HA first.'
+
+disks=$(old "$kind" disk list "$vmid" --jq '
+  map(select(.kind == "bind" or .unused or .options.backup == false or (.kind == "mount" and .options.backup != true)))
+  | map(.key) | join(", ")')
+[[ -z $disks ]] || refuse "its backup would leave out $disks. Include or remove them first."
+
+# Folders of the node can also be mounted with virtiofs or with raw LXC options.
+mounts=$(old "$kind" config show "$vmid" --jq '
+  .config | [(keys[] | select(startswith("virtiofs"))), (.lxc // "" | scan("lxc.mount.entry: /(?!dev/|proc/|sys/)\\S*"))]
+  | join(", ")')
+[[ -z $mounts ]] || refuse "its backup would leave out $mounts. Remove them first."
+
+for other_kind in vm lxc; do
+  namesakes=$(new "$other_kind" list --selector "name=$name" --jq length)
+  [[ $namesakes == 0 ]] || refuse "$target already has a guest named $name."
+done
+
+echo "Snapshots of $name stay behind: a backup has only the current state."
+
+# Shut down first, so that nothing is written after the backup.
+old "$kind" shutdown "$vmid"
+trap 'echo "The move did not finish. The original is shut down, and has all its data." >&2' EXIT
+backup=$(old backup run "$vmid" --storage "$backup_storage" --jq .volume)
+archive=$(old backup download "$backup" --to "$folder" --jq .path)
+upload=$(new backup upload "$archive" --jq .volid)
+# There are no bind mounts, so --keep-mounts only keeps raw LXC options, such as ID maps.
+new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts ${disk_storage:+--storage "$disk_storage"} --jq .vmid)
+
+# Both guests have the same addresses, so only one may ever run.
+old "$kind" config set "$vmid" onboot=no
+if [[ $status == running ]]; then new "$kind" start "$new_vmid"; fi
+trap - EXIT
+
+echo "$name has VMID $new_vmid on $target. Once it works, delete the original, $archive and $upload."
+# The audit exits with 10 until the guest has a backup on the new server.
+new backup audit || [[ $? == 10 ]]

@@ -1,0 +1,96 @@
+import {expect} from 'chai'
+
+import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
+import {ExampleScripts} from '../../helpers/cli/example-scripts.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {OTHER_CONTAINER, OTHER_VM} from '../../helpers/guests/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+
+const guestsOf = ({simulator}: TestCluster) => simulator.world.store.of('guests')
+
+function configure(cluster: TestCluster, vmid: number, config: GuestConfig): void {
+  guestsOf(cluster).update(vmid, {config: {...guestsOf(cluster).get(vmid)!.config, ...config}})
+}
+
+function contextOf({simulator: {fingerprint, tokenId, tokenSecret, url}}: TestCluster) {
+  return {endpoints: [url], fingerprint, token: {id: tokenId, secret: tokenSecret}}
+}
+
+describe('the example script that moves a guest between servers with the same VMIDs', function () {
+  this.timeout(600_000)
+  let scripts: ExampleScripts
+  let target: TestCluster
+  beforeEach(async () => {
+    scripts = await ExampleScripts.start()
+    target = await startCluster()
+    const contexts = {old: contextOf(scripts.cluster), new: contextOf(target)}
+    scripts.home.write('config.yaml', JSON.stringify({currentContext: 'old', contexts}))
+    configure(target, 100, {...OTHER_VM, name: 'mail', net0: 'virtio=BC:24:11:88:88:88,bridge=vmbr0'})
+    configure(target, 200, {...OTHER_CONTAINER, hostname: 'wiki'})
+  })
+  afterEach(() => Promise.all([scripts.stop(), target.stop()]))
+
+  const onSource = stepsOn(() => scripts.cluster)
+  const onTarget = stepsOn(() => target)
+  function move(guest: string, exitCode = 0) {
+    const noLogin = Object.fromEntries(Object.keys(scripts.cluster.env).map((name) => [name, '']))
+    const env = {...noLogin, HOMELAB_CONFIG_DIR: scripts.home.path}
+    return scripts.run('move-guest', {args: [guest, 'new'], env, exitCode})
+  }
+
+  async function ownStateOfTarget() {
+    const {result: audit} = await onTarget.run('backup', 'audit', 'mail', 'wiki')
+    return {
+      guests: structuredClone([100, 200].map((vmid) => guestsOf(target).get(vmid))),
+      newest: [await onTarget.done('backup', 'show', 'mail'), await onTarget.done('backup', 'show', 'wiki')],
+      audit: JSON.stringify(audit, (key, value) => (/^(?:ageSeconds|checkedAt)$/.test(key) ? undefined : value), 1),
+    }
+  }
+
+  it("moves a VM and a container, and leaves the target's guests, newest backups and audit unchanged", async () => {
+    await onTarget.done('backup', 'run', 'mail', 'wiki', '--storage', 'nas')
+    await Promise.all([scripts.cluster, target].map(({simulator}) => simulator.advance(3600)))
+    const before = await ownStateOfTarget()
+    expect(before.audit).to.contain(before.newest[0].volume)
+
+    for (const [name, oldVmid, newVmid] of [
+      ['db', 100, 104],
+      ['dns', 200, 105],
+    ] as const) {
+      const {stdout} = await move(name)
+      expect(stdout).to.contain(`Snapshots of ${name} stay behind`).and.contain('wiki')
+      const original = guestsOf(scripts.cluster).get(oldVmid)!
+      const moved = guestsOf(target).get(newVmid)!
+      expect([Boolean(original.run), Boolean(moved.run)]).to.deep.equal([false, true])
+      expect(original.config).to.include({onboot: 0})
+      expect(moved.config).to.include({net0: original.config['net0'], onboot: 1})
+      expect(moved.config['name'] ?? moved.config['hostname']).to.equal(name)
+    }
+
+    const steps = scripts.cluster.requests.flatMap(({path}) => /\/(shutdown|vzdump)$/.exec(path)?.[1] ?? [])
+    expect(steps).to.deep.equal(['shutdown', 'vzdump', 'shutdown', 'vzdump'])
+    expect(await ownStateOfTarget()).to.deep.equal(before)
+    expect((await move('db', 8)).stderr).to.contain('already has a guest named db')
+  })
+
+  it('changes nothing if data would be left out, or if HA manages the guest', async () => {
+    const {cluster} = scripts
+    configure(cluster, 100, {scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=1G', unused0: 'local-lvm:vm-100-disk-2'})
+    configure(cluster, 102, {virtiofs0: 'media'})
+    configure(cluster, 200, {mp0: '/tank/media,mp=/media', mp1: 'local-lvm:vm-200-disk-1,mp=/data,size=1G'})
+    configure(cluster, 202, {lxc: [['lxc.mount.entry', '/tank/media media none bind 0 0']] as never})
+    await onSource.done('ha', 'add', 'git')
+    await cluster.simulator.advance(60)
+    cluster.requests.length = 0
+
+    const reasons = {
+      db: 'scsi1, unused0',
+      ci: 'virtiofs0',
+      200: 'mp0, mp1',
+      playground: '/tank/media',
+      git: 'HA manages',
+    }
+    for (const [guest, reason] of Object.entries(reasons)) expect((await move(guest, 8)).stderr).to.contain(reason)
+    expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+  })
+})

@@ -46,7 +46,7 @@ old "$kind" shutdown "$vmid"
 trap 'echo "The move did not finish. The original is shut down, and has all its data." >&2' EXIT
 backup=$(old backup run "$vmid" --storage "$backup_storage" --jq .volume)
 archive=$(old backup download "$backup" --to "$folder" --jq .path)
-upload=$(new backup upload "$archive" --jq .volid)
+upload=$(new backup upload "$archive" --jq .volume)
 # There are no bind mounts, so --keep-mounts only keeps raw LXC options, such as ID maps.
 new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts ${disk_storage:+--storage "$disk_storage"} --jq .vmid)
 

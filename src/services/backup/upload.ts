@@ -31,8 +31,6 @@ interface UploadRequest {
 }
 
 interface UploadPreview extends NodeArchive {
-  /** The same as `volume`, under its name in the API. */
-  readonly volid: string
   readonly storage: string
   readonly sizeBytes: number
   readonly changed: boolean
@@ -90,7 +88,7 @@ export function planBackupUpload(
     const isAmbiguous = copies.some((copy) => copy.volume === volume && !isOn(copy, target))
     const backupWords = isAmbiguous ? [volume, '--backup-node', node] : [volume]
     const next = `homelab proxmox backup restore ${shellLine(backupWords)} --keep-identity`
-    const preview = {volume, volid: volume, node, storage, sizeBytes, changed, next}
+    const preview = {volume, node, storage, sizeBytes, changed, next}
     const apply = (options: ApplyOptions) => {
       const checksum = changed ? send(pve, pipe, preview, request, options) : compare(pipe, preview, request, options)
       return checksum.map((sha256) => ({...preview, sha256}))

@@ -83,7 +83,9 @@ export class NodeRoutes {
     if (endpoint === undefined) return ok(direct)
     const network = this.pve.service(ProbeService)
     const probed = yield* await network.tcp(endpoint.host, endpoint.port, {timeoutMs: CONNECT_MS})
-    if (probed.ok || (await resolvesToLoopback(host))) return ok(direct)
+    if (probed.ok) return ok(direct)
+    // The local end of a tunnel often gets the server's name in the hosts file, so that the certificate matches.
+    if ((await this.pve.outside.resolve(host)).some(isLoopbackHost)) return ok(direct)
     return this.identified(node, {...direct, host}, probed.seen)
   }
 
@@ -97,13 +99,6 @@ export class NodeRoutes {
       details: {reason: 'ssh', node, host: target.host, user: target.user},
     })
   }
-}
-
-/** The local end of a tunnel often gets the server's name in the hosts file, so that the certificate matches. */
-async function resolvesToLoopback(host: string): Promise<boolean> {
-  const {lookup} = await import('node:dns/promises')
-  const found = await lookup(host, {all: true}).catch(() => [])
-  return found.some(({address}) => isLoopbackHost(address))
 }
 
 /** Runs programs as root at one address, without prompts. A call fails with `task-failed` unless it exits with 0. */

@@ -5,6 +5,7 @@ import {guestLabel} from '../../domain/guest.js'
 import type {PortProbe, ProbeResult} from '../../domain/guest/network-probe.js'
 import type {SshEndpoint} from '../../domain/shell/ssh-command.js'
 import {pollDelay} from '../../domain/task/task.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -83,7 +84,7 @@ export class SshWaitService extends Service {
       const isBooting = uptimeSeconds < BOOT_SECONDS || (missing !== undefined && request.untilDeadline)
       if (status !== 'running' || !isBooting) return ok()
 
-      const checkedAt = clock.now()
+      const checkedAt = awakeTime(clock)
       const checked = await this.check(guest, uptimeSeconds, request, options)
       if (signal?.aborted === true) return undefined
       if (checked.isErr()) return err(checked.error)
@@ -94,7 +95,7 @@ export class SshWaitService extends Service {
       // Until its agent starts, a VM may not have configured its static address.
       const isUp = !missing.isAgentSilent || uptimeSeconds >= AGENT_START_SECONDS
       unreachableSince = isUp && missing.port?.isUnreachable === true ? (unreachableSince ?? checkedAt) : undefined
-      const isCutOff = unreachableSince !== undefined && clock.now() - unreachableSince >= UNREACHABLE_MS
+      const isCutOff = unreachableSince !== undefined && awakeTime(clock) - unreachableSince >= UNREACHABLE_MS
       if (isCutOff && !isNoted) options.onNote?.(unreachableText(guest, request, missing.port?.seen))
       isNoted ||= isCutOff
       const state = unreachableSince === undefined ? 'booting' : 'running'

@@ -24,12 +24,13 @@ export async function startNodeSshd(node: string): Promise<NodeSshd> {
   for (const name of ['bin', 'client']) fs.mkdirSync(at(name))
   for (const name of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(name)])
   const port = await freePort()
+  fs.writeFileSync(at('known'), `[127.0.0.1]:${port} ${fs.readFileSync(at('host.pub'), 'utf8')}`)
   program('bin/whoami', 'echo root')
   program('bin/hostname', `echo ${node}`)
   program('bin/pvesm', `echo "${home}/\${2#*:}"`)
   program(
     'client/ssh',
-    `exec /usr/bin/ssh -F /dev/null -i ${at('user')} -l ${os.userInfo().username} -oHostName=127.0.0.1 -oPort=${port} -oStrictHostKeyChecking=no -oUserKnownHostsFile=${at('known')} "$@"`,
+    `exec /usr/bin/ssh -F /dev/null -i ${at('user')} -l ${os.userInfo().username} -oHostName=127.0.0.1 -oPort=${port} -oUserKnownHostsFile=${at('known')} "$@"`,
   )
   fs.writeFileSync(
     at('config'),

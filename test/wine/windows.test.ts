@@ -117,6 +117,20 @@ describe('the program on Windows, under Wine', () => {
     expect((await onLinux('vm config show scratch')).config).to.include({cores: 3})
   })
 
+  it('a backup is downloaded, continued and uploaded with its notes', async () => {
+    await onLinux('backup run dns --storage nas --notes Zoë')
+    const download = async () => JSON.parse(await homelab('backup download dns --to .\\archives --json'))
+    const {path: written, sha256} = await download()
+    const name = path.win32.basename(written)
+    const file = path.join(profile, 'archives', name)
+    fs.truncateSync(file, 100)
+    fs.renameSync(file, `${file}.part`)
+    expect(await download()).to.include({resumedBytes: 100, sha256})
+
+    const volume = await homelab(`backup upload .\\archives\\${name} --storage local --node pve1 -o name`)
+    expect((await onLinux(`backup show ${volume}`)).notes).to.contain('Zoë')
+  })
+
   it('autopilot recover says that it needs Linux, and writes no config file', async () => {
     const {status, stderr} = await attempt('autopilot recover --from .\\usb --yes')
     expect(stderr).to.contain('runs only on Linux')

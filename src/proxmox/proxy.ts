@@ -1,11 +1,10 @@
-import dns from 'node:dns'
 import net from 'node:net'
 import {unescape} from 'node:querystring'
 import type {TLSSocket} from 'node:tls'
 
-import {contains, isLoopback, isPrivate, parseCidr, parseIp, type IpAddress} from '../domain/text/ip-address.js'
+import {contains, isLoopback, isPrivate, parseCidr, parseIp} from '../domain/text/ip-address.js'
 import {withTimeLimit} from '../domain/time/time-limit.js'
-import {lookupOptions} from './lookup.js'
+import {lookupOptions, resolveHost} from './lookup.js'
 import {describe, describeReason} from './request-error.js'
 import type {ProxySettings} from './settings.js'
 import {
@@ -33,7 +32,9 @@ export async function routeTo(
   const {host, port} = addressOf(endpoint)
   const exceptions = ['localhost', ...noProxy.toLowerCase().split(/[\s,]+/)]
   if (exceptions.some((entry) => matches(entry, host, port))) return 'direct'
-  const addresses = await resolve(host, options)
+  // A name that does not resolve here may be known to the proxy.
+  const found = isAddress(host) ? [host] : await resolveHost(host, options.signal)
+  const addresses = found.flatMap((address) => parseIp(address) ?? [])
   if (addresses.some(isLoopback)) return 'direct'
   return addresses.some(isPrivate) ? 'direct-first' : 'proxy'
 }
@@ -46,20 +47,6 @@ function matches(entry: string, host: string, port: number): boolean {
   if (ip === undefined) return `.${host.replace(/\.$/, '')}`.endsWith(`.${pattern}`)
   const network = parseCidr(pattern)
   return network !== undefined && contains(network, ip)
-}
-
-/** Returns no addresses if the lookup fails, because the proxy may know the name. */
-async function resolve(host: string, {signal, timeoutMs}: ConnectOptions): Promise<IpAddress[]> {
-  const ip = parseIp(host)
-  if (ip !== undefined) return [ip]
-  const lookup: net.LookupFunction = lookupOptions(host).lookup ?? dns.lookup
-  const ask = (stop: AbortSignal) =>
-    new Promise<dns.LookupAddress[]>((done) => {
-      stop.addEventListener('abort', () => done([]))
-      lookup(host, {all: true}, (_error, found) => done(Array.isArray(found) ? found : []))
-    })
-  const found = await withTimeLimit(timeoutMs * SLOW_FACTOR, ask, signal)
-  return found.flatMap(({address}) => parseIp(address) ?? [])
 }
 
 /**

@@ -1,4 +1,5 @@
 import type {ExternalNetwork} from '../../repositories/pve.js'
+import {resolveHost} from '../../proxmox/lookup.js'
 
 /** Access to the network outside the cluster; passed in, because services do no I/O. */
 export const outside: ExternalNetwork = {
@@ -11,10 +12,6 @@ export const outside: ExternalNetwork = {
     format: async (...image) => (await import('./image-reader.js')).imageReader.format(...image),
     open: async (...image) => (await import('./image-reader.js')).imageReader.open(...image),
   },
-  async resolve(host) {
-    const {lookup} = await import('node:dns/promises')
-    const found = await lookup(host, {all: true}).catch(() => [])
-    return found.map(({address}) => address)
-  },
+  resolve: resolveHost,
   fetchText: async (...source) => (await import('./fetch-text.js')).textFetcher()(...source),
 }

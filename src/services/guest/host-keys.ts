@@ -67,13 +67,14 @@ export class HostKeyService extends Service {
       .status()
       .map(({members}) => members.flatMap(({ip}) => ip ?? []))
       .unwrapOr([])
-      .then((reported) => {
+      .then(async (reported) => {
         const endpoints = this.pve.connection.endpoints.list()
-        return [
-          ...reported,
+        const hosts = [
           ...Object.values(this.settings.hosts ?? {}),
           ...endpoints.map(({url}) => new URL(url).hostname.replaceAll(/[[\]]/g, '')),
         ]
+        const resolved = await Promise.all(hosts.map((host) => this.pve.outside.resolve(host)))
+        return [...reported, ...resolved.flat()]
       })
     return this.#nodeAddresses
   }

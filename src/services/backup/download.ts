@@ -48,6 +48,7 @@ interface DownloadedBackup extends DownloadPreview, TaskResult {
 
 /** The server chooses the name, so it must not be able to name a path, a dotfile, a program or a Windows device. */
 const SAFE_NAME = /^vzdump-[\w.-]+\.(?:tar|tgz|vma)(?:\.(?:bz2|gz|lzo|zst))?$/
+const CONTINUE = 'To continue the download, run the command again'
 const OTHER_FOLDER = 'Choose another folder: --to DIR'
 
 /**
@@ -116,7 +117,7 @@ function receive(
       yield* local.readStored((bytes) => hash.update(bytes))
     }
 
-    const report = transferProgress(`download ${nameOf(volume)}`, sizeBytes - resumedBytes, options, pve.clock)
+    const report = transferProgress('download the archive', sizeBytes - resumedBytes, options, pve.clock)
     let position = resumedBytes
     const onOutput = (bytes: Uint8Array): Result<void, Failure> => {
       if (position + bytes.length > sizeBytes) return fail('check-failed', `it has more than ${sizeBytes} bytes`)
@@ -127,11 +128,13 @@ function receive(
       })
     }
     const read = await readFrom(pipe, download, resumedBytes, {onOutput, signal: options.signal})
+    if (options.signal?.aborted === true && !local.exists)
+      return fail('interrupted', `interrupted; the data so far is kept in ${path}.part`, {hint: CONTINUE})
     if (read.isErr() && read.error.kind !== 'check-failed') {
       return err({
         ...read.error,
         message: `cannot download ${volume}: ${read.error.message}`,
-        hint: withSshHint(read.error.hint, 'To continue the download, run the command again'),
+        hint: withSshHint(read.error.hint, CONTINUE),
       })
     }
 

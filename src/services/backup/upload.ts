@@ -156,7 +156,7 @@ function send(
 ): ResultAsync<string, Failure> {
   const {node, volume} = target
   const hashed = hashedSource(source, undefined, name)
-  const report = transferProgress(`upload ${name}`, source.sizeBytes, options, pve.clock)
+  const report = transferProgress('upload the archive', source.sizeBytes, options, pve.clock)
   async function* input(): AsyncIterable<Uint8Array> {
     let sentBytes = 0
     try {

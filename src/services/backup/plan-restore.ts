@@ -36,6 +36,8 @@ import {TakenCheck} from '../create/taken.js'
 import {cardsOf} from '../../domain/guest/address.js'
 import {checkNotOwnConnection} from './own-connection.js'
 
+const OTHER_STORAGE = 'Choose a storage for the disks with --storage. See: homelab proxmox storage list'
+
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
 /** Checks restores and chooses their nodes. */
@@ -118,6 +120,8 @@ export class RestorePreparation extends Service {
         }),
         new Map(),
       )
+      const isAbsent = ({storage}: {storage: string}) => resources.storages.every((known) => known.storage !== storage)
+      if (placed.isErr() && plan.storages.some(isAbsent)) return err({...placed.error, hint: OTHER_STORAGE})
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       return placed.map(({node, placement, warnings}) => ({

@@ -50,6 +50,19 @@ describe('backup download and upload', () => {
     expect((await run(0, `backup upload ${name} --storage local --node pve1`)).next).to.contain('--backup-node pve1')
   })
 
+  it("names --storage if the new server lacks the storage of the guest's disks", async () => {
+    await run(0, 'backup download dns')
+    const target = await startCluster({fixture: 'empty'})
+    try {
+      const {volume} = (await target.run(['backup', 'upload', at(name), '--json'])).json()
+      const restore = ['backup', 'restore', volume, '--keep-identity']
+      expect((await target.run(restore)).stderr).to.contain('with --storage')
+      expect((await target.run([...restore, '--storage', 'data'])).exitCode).to.equal(0)
+    } finally {
+      await target.stop()
+    }
+  })
+
   it('never overwrites a file or a backup with other content', async () => {
     const {sizeBytes} = await run(0, 'backup download dns')
     for (const content of ['x', 'x'.repeat(sizeBytes)]) {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Moves a VM or container from the current context to another one. The original is kept, but stays off.
+# Your connections to both servers must work without the guest, so beware of a proxy, a VPN gateway or your only DNS.
 set -euo pipefail
 
 usage='usage: move-guest.sh GUEST TARGET_CONTEXT'
@@ -39,11 +40,28 @@ for other_kind in vm lxc; do
   [[ $namesakes == 0 ]] || refuse "$target already has a guest named $name."
 done
 
+# Find out now what would stop the move once the guest is down.
+available=$(new storage list --output name)
+needed=${disk_storage:-$(old "$kind" disk list "$vmid" --jq '.[] | select(.kind != "cdrom") | .storage // empty')}
+for storage in $needed; do
+  grep -qxF "$storage" <<< "$available" || refuse "$target has no storage $storage. Choose one with DISK_STORAGE."
+done
+
+endpoints=$(homelab context show --jq '.endpoints[]' && homelab context show "$target" --jq '.endpoints[]')
+addresses=$(old "$kind" show "$vmid" --jq '.ipAddresses[]?')
+for address in $addresses; do
+  [[ $endpoints != *"//$address:"* ]] || refuse "your login goes through it ($address). Log in to the node directly."
+done
+
 echo "Snapshots of $name stay behind: a backup has only the current state."
 
 # Shut down first, so that nothing is written after the backup.
 old "$kind" shutdown "$vmid"
-trap 'echo "The move did not finish. The original is shut down, and has all its data." >&2' EXIT
+unfinished() {
+  echo "The move did not finish. The original has all its data. To start it: homelab proxmox $kind start $vmid"
+  [[ -z ${archive:-} ]] || echo "Before you repeat the move, delete: $archive ${upload:-} ${new_vmid:+and guest $new_vmid on $target}"
+}
+trap 'unfinished >&2' EXIT
 backup=$(old backup run "$vmid" --storage "$backup_storage" --jq .volume)
 archive=$(old backup download "$backup" --to "$folder" --jq .path)
 upload=$(new backup upload "$archive" --jq .volume)
@@ -52,7 +70,11 @@ new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts ${disk_sto
 
 # Both guests have the same addresses, so only one may ever run.
 old "$kind" config set "$vmid" onboot=no
-if [[ $status == running ]]; then new "$kind" start "$new_vmid"; fi
+if [[ $status == running ]]; then
+  new "$kind" start "$new_vmid"
+else
+  echo "$name was not running, so it is off on both servers. To start it: homelab -c $target proxmox $kind start $new_vmid"
+fi
 trap - EXIT
 
 echo "$name has VMID $new_vmid on $target. Once it works, delete the original, $archive and $upload."

@@ -73,12 +73,20 @@ describe('the example script that moves a guest between servers with the same VM
     expect((await move('db', 8)).stderr).to.contain('already has a guest named db')
   })
 
+  it('says that a guest which was stopped is now off on both servers', async () => {
+    await onSource.done('lxc', 'shutdown', 'dns')
+    expect((await move('dns')).stdout)
+      .to.contain('off on both servers')
+      .and.contain('lxc start 104')
+  })
+
   it('changes nothing if data would be left out, or if HA manages the guest', async () => {
     const {cluster} = scripts
     configure(cluster, 100, {scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=1G', unused0: 'local-lvm:vm-100-disk-2'})
     configure(cluster, 102, {virtiofs0: 'media'})
     configure(cluster, 200, {mp0: '/tank/media,mp=/media', mp1: 'local-lvm:vm-200-disk-1,mp=/data,size=1G'})
     configure(cluster, 202, {lxc: [['lxc.mount.entry', '/tank/media media none bind 0 0']] as never})
+    configure(cluster, 103, {name: 'big', scsi1: 'tank:vm-103-disk-1,size=1G'})
     await onSource.done('ha', 'add', 'git')
     await cluster.simulator.advance(60)
     cluster.requests.length = 0
@@ -89,6 +97,7 @@ describe('the example script that moves a guest between servers with the same VM
       200: 'mp0, mp1',
       playground: '/tank/media',
       git: 'HA manages',
+      big: 'no storage tank',
     }
     for (const [guest, reason] of Object.entries(reasons)) expect((await move(guest, 8)).stderr).to.contain(reason)
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])

@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {defined} from '../../src/domain/defined.js'
-import {imageCatalogue} from '../../src/domain/template/image-catalogue.js'
+import {imageCatalog} from '../../src/domain/template/image-catalog.js'
 import {runProcess} from '../helpers/cli/run-process.js'
 import {IS_SIMULATED, liveSetting, liveTarget, type LiveTarget} from './target.js'
 
@@ -19,12 +19,12 @@ const INSTALL_NGINX: Readonly<Record<string, string>> = {
 
 /** The images that `HOMELAB_LIVE_IMAGES` names. A real node downloads gigabytes, so it has no default. */
 function chosenImages(): string[] {
-  const catalogue = imageCatalogue({}).map(({name}) => name)
+  const catalog = imageCatalog({}).map(({name}) => name)
   const setting = liveSetting('IMAGES') ?? (IS_SIMULATED ? 'ubuntu-22.04,rocky-9' : '')
-  const names = setting === 'all' ? catalogue : setting.split(/[\s,]+/).filter(Boolean)
-  const unknown = names.find((name) => !catalogue.includes(name))
+  const names = setting === 'all' ? catalog : setting.split(/[\s,]+/).filter(Boolean)
+  const unknown = names.find((name) => !catalog.includes(name))
   if (unknown === undefined) return names
-  throw new Error(`HOMELAB_LIVE_IMAGES: unknown image "${unknown}". Use "all", or some of: ${catalogue.join(',')}`)
+  throw new Error(`HOMELAB_LIVE_IMAGES: unknown image "${unknown}". Use "all", or some of: ${catalog.join(',')}`)
 }
 
 function installCommand(image: string): string {

@@ -6,7 +6,7 @@ set -euo pipefail
 user_data=${1:?usage: ubuntu-template.sh CLOUD_INIT_FILE}
 name=${VM_NAME:-ubuntu-base}
 vmid=${VMID:-8200}
-image=${IMAGE:-ubuntu-24.04} # see: homelab proxmox template catalogue
+image=${IMAGE:-ubuntu-24.04} # see: homelab proxmox template catalog
 user=${VM_USER:-ops}
 ssh_key=${SSH_KEY:-$HOME/.ssh/id_ed25519.pub}
 

@@ -175,19 +175,19 @@ async function fileChoices(wizard: WizardContext, answers: Answers): Promise<rea
 }
 
 /** The first choice is the default, and must have an SSH server. Many container templates, such as Alpine's, have none. */
-function debianFirst(catalogue: readonly Choice[]): Choice[] {
-  const debian = catalogue.filter(({value}) => /^debian-\d+(?:$|-standard)/.test(value))
-  return distinct([...debian.toSorted((a, b) => naturalOrder(b.value, a.value)), ...catalogue])
+function debianFirst(catalog: readonly Choice[]): Choice[] {
+  const debian = catalog.filter(({value}) => /^debian-\d+(?:$|-standard)/.test(value))
+  return distinct([...debian.toSorted((a, b) => naturalOrder(b.value, a.value)), ...catalog])
 }
 
 function sourceQuestions(wizard: WizardContext): readonly Question[] {
   async function templates(answers: Answers): Promise<Choice[]> {
     const files = wizard.type === 'lxc' ? await fileChoices(wizard, answers) : []
-    const catalogue = debianFirst(await wizard.catalogue()).map((choice) => ({
+    const catalog = debianFirst(await wizard.catalog()).map((choice) => ({
       ...choice,
       text: `${choice.text} (download)`,
     }))
-    return distinct([...templateChoices(wizard), ...files, ...catalogue])
+    return distinct([...templateChoices(wizard), ...files, ...catalog])
   }
 
   if (wizard.type === 'lxc') return [{key: 'template', ask: 'From which template?', choices: templates}]

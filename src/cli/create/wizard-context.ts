@@ -9,12 +9,12 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import {runsOn} from '../../domain/file/appliance.js'
 import type {GuestType} from '../../domain/guest.js'
-import {imageCatalogue} from '../../domain/template/image-catalogue.js'
+import {imageCatalog} from '../../domain/template/image-catalog.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
-import {TemplateCatalogueService} from '../../services/file/appliances.js'
+import {TemplateCatalogService} from '../../services/file/appliances.js'
 import {VolumeFileService} from '../../services/file/files.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {readDefaultKey} from '../process/ssh-keys.js'
@@ -39,7 +39,7 @@ export interface WizardContext {
   /** ISO images, or template files of containers, on the storages. */
   files(): Promise<readonly FileChoice[]>
   /** Cloud images or container templates that the command downloads, by their names for TEMPLATE. */
-  catalogue(): Promise<readonly Choice[]>
+  catalog(): Promise<readonly Choice[]>
 }
 
 /** Loads the choices for the create wizard. Fails with the API failure if the cluster's resources cannot be read. */
@@ -86,13 +86,13 @@ export function loadWizardContext(
             return {value, text: same[0]?.name ?? value, details, nodes}
           })
         },
-        async catalogue() {
+        async catalog() {
           if (type === 'qemu') {
-            const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images)))
+            const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalog(images)))
             return known.map(({name, title}) => ({value: name, text: name, details: title}))
           }
 
-          const offered = (await pve.service(TemplateCatalogueService).catalogue(undefined)).unwrapOr([])
+          const offered = (await pve.service(TemplateCatalogService).catalog(undefined)).unwrapOr([])
           return offered
             .filter(({name}) => resources.nodes.some((node) => runsOn({file: name}, node)))
             .map(({headline, name}) => ({value: name, text: name, details: headline}))

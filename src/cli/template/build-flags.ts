@@ -6,7 +6,7 @@ import {parseChecksum} from '../../domain/file/image.js'
 import {countFlag, diskSizeFlag, memoryFlag, parsedBy, textFlag as text, textsFlag as texts} from '../flags.js'
 
 import type {ContextSettings} from '../../config/configuration.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {templateLayers, type TemplateBuildRequest} from '../../services/template/build.js'
 import type {FlagValues} from '../list-command.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'

@@ -2,14 +2,14 @@ import type {ResultAsync} from 'neverthrow'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
-import {imageCatalogue, type CloudImage} from '../../domain/template/image-catalogue.js'
+import {imageCatalog, type CloudImage} from '../../domain/template/image-catalog.js'
 
 /**
  * Returns the built-in images and those from the configuration. Fails with `config-invalid` if the configuration is
  * invalid.
  */
 export function knownImages(environment: AppEnvironment): ResultAsync<CloudImage[], Failure> {
-  return loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images))
+  return loadConfiguration(environment).map(({images = {}}) => imageCatalog(images))
 }
 
 /** A row in the list of images. */

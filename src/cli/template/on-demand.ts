@@ -13,7 +13,7 @@ import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
-import {removalNotice, type CloudImage} from '../../domain/template/image-catalogue.js'
+import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
 import {closest} from '../../domain/text/suggest.js'
 
 /** The JSON output of `vm create` if it only shows the build of its template. */
@@ -28,7 +28,7 @@ interface FailedCreation {
 }
 
 /**
- * Builds the template that `vm create` did not find, if the catalogue has an image with exactly that name. Otherwise
+ * Builds the template that `vm create` did not find, if the catalog has an image with exactly that name. Otherwise
  * ends the command with `notFound`.
  * @returns the result of the command if it only shows the build; undefined when the template exists
  */
@@ -40,12 +40,12 @@ export async function buildMissingTemplate(
   const name = String(notFound.details?.['template'])
   const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
   if (batch === undefined || built.has(name)) return command.fail(notFound)
-  const catalogue = await command.unwrap(knownImages(environment))
-  const image = catalogue.find((known) => known.name === name)
+  const catalog = await command.unwrap(knownImages(environment))
+  const image = catalog.find((known) => known.name === name)
   if (image === undefined) {
     const removal = removalNotice(name)
     const message = removal === undefined ? notFound.message : `${notFound.message}; ${removal}`
-    return command.fail(withSimilarImages({...notFound, message}, name, catalogue))
+    return command.fail(withSimilarImages({...notFound, message}, name, catalog))
   }
 
   built.add(name)
@@ -91,8 +91,8 @@ export async function buildMissingTemplate(
   return undefined
 }
 
-function withSimilarImages(notFound: Failure, name: string, catalogue: readonly CloudImage[]): Failure {
-  const names = catalogue.map((image) => image.name)
+function withSimilarImages(notFound: Failure, name: string, catalog: readonly CloudImage[]): Failure {
+  const names = catalog.map((image) => image.name)
   const near = closest(name, names)
   const similar = names.filter((known) => known === near || known.startsWith(name))
   return similar.length === 0

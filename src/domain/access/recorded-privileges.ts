@@ -299,7 +299,7 @@ proxmox task wait:
 proxmox task why: /vms VM.Audit
 proxmox template available:
 proxmox template build --nodes: /nodes Sys.AccessNetwork, /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.AllocateTemplate, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Config.CPU, /vms VM.Config.Disk, /vms VM.Config.HWType, /vms VM.Config.Memory, /vms VM.Config.Network, /vms VM.Config.Options
-proxmox template catalogue --columns:
+proxmox template catalog --columns:
 proxmox template delete --node --yes: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox template download --storage: /storage Datastore.AllocateTemplate, /storage Datastore.Audit
 proxmox template files --node: /storage Datastore.Audit

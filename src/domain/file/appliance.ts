@@ -16,7 +16,7 @@ interface ApplianceName {
 
 interface Appliance {
   readonly file: string
-  /** Only the catalogue reports it. For a file on a storage, the name tells. */
+  /** Only the catalog reports it. For a file on a storage, the name tells. */
   readonly architecture?: string
 }
 

@@ -1,4 +1,4 @@
-import type {CloudImage} from './image-catalogue.js'
+import type {CloudImage} from './image-catalog.js'
 
 /**
  * The initramfs of Ubuntu 26.04 brings the NIC up, so cloud-init cannot rename it to eth0. A first boot then waits two

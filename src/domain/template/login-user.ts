@@ -1,5 +1,5 @@
 import type {GuestType} from '../guest.js'
-import {imageCatalogue, REMOVED_IMAGES, type CloudImage} from './image-catalogue.js'
+import {imageCatalog, REMOVED_IMAGES, type CloudImage} from './image-catalog.js'
 import {readProvenance} from './provenance.js'
 
 /**
@@ -16,6 +16,6 @@ export function loginUser(
   if (typeof ciuser === 'string') return ciuser
   const provenance = typeof description === 'string' ? readProvenance(description) : undefined
   if (provenance === undefined) return undefined
-  const image = imageCatalogue(images).find(({name}) => name === provenance.image) ?? REMOVED_IMAGES[provenance.image]
+  const image = imageCatalog(images).find(({name}) => name === provenance.image) ?? REMOVED_IMAGES[provenance.image]
   return image?.user
 }

@@ -2,7 +2,7 @@ import {defined} from '../defined.js'
 
 /** The image that a template was built from. Stored in the template's notes. */
 export interface Provenance {
-  /** Name of the image in the catalogue: `ubuntu-24.04`. */
+  /** Name of the image in the catalog: `ubuntu-24.04`. */
   readonly image: string
   /** VMID of the template. A clone has the same notes, but another VMID. */
   readonly vmid: number

@@ -13,9 +13,9 @@ interface OfferedTemplate {
   readonly section?: string
 }
 
-/** Container templates in the catalogue and in OCI registries. */
+/** Container templates in the catalog and in OCI registries. */
 export class TemplateRepository extends Repository {
-  /** The container templates in the node's catalogue; `GET /nodes/{node}/aplinfo`. */
+  /** The container templates in the node's catalog; `GET /nodes/{node}/aplinfo`. */
   offered(node: string): ResultAsync<OfferedTemplate[], Failure> {
     return requestRows(`list the container templates that ${node} can download`, () =>
       this.api.nodes.$(node).aplinfo.$get(),

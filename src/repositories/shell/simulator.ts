@@ -30,7 +30,7 @@ export class SimulatorRepository {
     return requestAndParse(`connect to simulated host ${host}`, () => this.send('get', 'connect', {host}), connectReply)
   }
 
-  /** The simulated content of a checksum list of the built-in image catalogue. */
+  /** The simulated content of a checksum list of the built-in image catalog. */
   checksums(url: string): ResultAsync<string, Failure> {
     return requestAndParse(`read ${url} from the simulator`, () => this.send('get', 'checksums', {url}), z.string())
   }

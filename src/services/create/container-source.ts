@@ -27,7 +27,7 @@ const SEE_TEMPLATES =
 /** The requested source of a new container. */
 export type ContainerSource =
   | {
-      /** A template file on a storage or in the catalogue, or a template in the cluster. */
+      /** A template file on a storage or in the catalog, or a template in the cluster. */
       readonly kind: 'appliance'
       readonly name: string
       readonly linked?: boolean
@@ -38,7 +38,7 @@ export type ContainerSource =
   | {readonly kind: 'volume'; readonly volume: string}
 
 export interface FetchOptions {
-  /** Download a template from the catalogue if no storage has it. `auto`: unless an offline node may have the template. */
+  /** Download a template from the catalog if no storage has it. `auto`: unless an offline node may have the template. */
   readonly download: 'auto' | boolean
   /** Storage for the download. */
   readonly templateStorage?: string
@@ -66,7 +66,7 @@ interface Fetched {
   readonly task?: TaskReport
 }
 
-/** Finds container templates on the storages of a cluster, and downloads them from the catalogue or from OCI registries. */
+/** Finds container templates on the storages of a cluster, and downloads them from the catalog or from OCI registries. */
 export class ContainerSourceService extends Service {
   private readonly files = this.pve.service(VolumeFileService)
   private readonly volumes = this.pve.service(VolumeFinder)
@@ -158,7 +158,7 @@ export class ContainerSourceService extends Service {
     return this.offered(source, resources, node, options, missing)
   }
 
-  /** Searches the catalogue for a template that no storage has. */
+  /** Searches the catalog for a template that no storage has. */
   private async offered(
     source: Extract<ContainerSource, {kind: 'appliance'}>,
     resources: ClusterResources,
@@ -167,9 +167,9 @@ export class ContainerSourceService extends Service {
     missing: Failure,
   ): Promise<Result<FoundSource, Failure>> {
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node
-    const catalogue = requested === undefined ? ok([]) : await this.templates.offered(requested)
-    // If the catalogue cannot be read, still report that no storage has the template.
-    const offered = findAppliancesByNode(catalogue.unwrapOr([]), source.name, candidateNodes(resources, node))
+    const catalog = requested === undefined ? ok([]) : await this.templates.offered(requested)
+    // If the catalog cannot be read, still report that no storage has the template.
+    const offered = findAppliancesByNode(catalog.unwrapOr([]), source.name, candidateNodes(resources, node))
     if (offered.isErr()) return err(offered.error.kind === 'ambiguous-name' ? offered.error : missing)
     if (options.download === false) {
       const file = [...offered.value.values()].flat()[0]?.file ?? source.name

@@ -22,11 +22,11 @@ export interface AvailableTemplate {
 }
 
 /** Lists container templates that can be downloaded. */
-export class TemplateCatalogueService extends Service {
+export class TemplateCatalogService extends Service {
   private readonly templates = this.pve.repository(TemplateRepository)
   private readonly releases = this.pve.service(ReleaseGate)
 
-  async catalogue(node: string | undefined): Promise<Result<AvailableTemplate[], Failure>> {
+  async catalog(node: string | undefined): Promise<Result<AvailableTemplate[], Failure>> {
     const requested = (await this.cluster.resources()).andThen((resources) => nodeToAsk(resources, node))
     if (requested.isErr()) return err(requested.error)
     const offered = await this.templates.offered(requested.value)

@@ -48,7 +48,7 @@ export interface DownloadPreview {
   readonly volume: string
   readonly storage: string
   readonly node: string
-  /** A URL, a file in the catalogue, or an image in a registry. */
+  /** A URL, a file in the catalog, or an image in a registry. */
   readonly from: string
   readonly sizeBytes?: number
   /** False if the file already exists. */
@@ -138,7 +138,7 @@ export class FileDownloadService extends Service {
     })
   }
 
-  /** Plans the download of a container template of the catalogue: `debian-12`. */
+  /** Plans the download of a container template of the catalog: `debian-12`. */
   async planAppliance(word: string, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
     const resources = await this.cluster.resources(undefined, namedStorage(request))
     if (resources.isErr()) return err(resources.error)
@@ -224,7 +224,7 @@ export class FileDownloadService extends Service {
 }
 
 /**
- * True if an existing file matches the download. Catalogue templates have their version in the name. Other files are
+ * True if an existing file matches the download. Catalog templates have their version in the name. Other files are
  * compared by size, and match a required checksum only with `keepExisting`. The same goes for raw disks, whose
  * versions usually have the same size.
  */
@@ -251,6 +251,6 @@ function alreadyExists(download: PlannedDownload, existing: Volume): Failure {
 }
 
 function notOffered(word: string, failed: Failure): Failure {
-  const catalogue = 'To list the catalogue: homelab proxmox template available (to update it on a node: pveam update)'
-  return {...failed, hint: [failed.hint, catalogue].filter(Boolean).join(' '), details: {template: word}}
+  const catalog = 'To list the catalog: homelab proxmox template available (to update it on a node: pveam update)'
+  return {...failed, hint: [failed.hint, catalog].filter(Boolean).join(' '), details: {template: word}}
 }

@@ -195,6 +195,6 @@ export function requireContent(releases: ReleaseGate, content: FileContent): Res
  * requests.
  */
 export function requireOci(releases: ReleaseGate): ResultAsync<void, Failure> {
-  const instead = 'Use a template from the catalogue: homelab proxmox template available'
+  const instead = 'Use a template from the catalog: homelab proxmox template available'
   return releases.require('a download from an OCI registry', '9.1', instead)
 }

@@ -12,7 +12,7 @@ import {
 } from '../../domain/guest/address.js'
 import {selectorOf} from '../../domain/guest/choose.js'
 import {hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'

@@ -16,7 +16,7 @@ import {
 } from '../../domain/guest/address.js'
 import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'

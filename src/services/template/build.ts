@@ -4,7 +4,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {CreationDefaults, CreationLayers} from '../../domain/create/defaults.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {checkGuestName} from '../../domain/guest/name.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {withProvenance} from '../../domain/template/provenance.js'
@@ -208,7 +208,7 @@ export class TemplateBuildService extends Service {
       const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
       if (lack !== undefined) {
         return fail('refused', `${image.title} cannot run on ${vm.node}: ${lack}`, {
-          hint: 'Choose another node with --node, or an older release from: homelab proxmox template catalogue',
+          hint: 'Choose another node with --node, or an older release from: homelab proxmox template catalog',
           details: {node: vm.node, cpu: image.cpu},
         })
       }

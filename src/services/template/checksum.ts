@@ -5,7 +5,7 @@ import {SimulatorRepository} from '../../repositories/shell/simulator.js'
 import {Service} from '../service.js'
 import type {Checksum} from '../../domain/file/image.js'
 import type {Failure} from '../../domain/failure.js'
-import {type CloudImage, officialImages} from '../../domain/template/image-catalogue.js'
+import {type CloudImage, officialImages} from '../../domain/template/image-catalog.js'
 
 /** Reads the checksums that publishers provide with their images. Each list is downloaded only once. */
 export class PublishedChecksums extends Service {

@@ -5,7 +5,7 @@ import type {Failure} from '../../domain/failure.js'
 import {parseImage} from '../../domain/file/image.js'
 import {guestLabel} from '../../domain/guest.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -24,7 +24,7 @@ import {unfinishedBuilds, type Builder} from './unfinished-builds.js'
 const TEMPLATE_VMIDS = {first: 9000, last: 9999}
 const BUILD_POLL_MS = 2000
 
-/** A template that `vm create` did not find, and that has the name of an image in the catalogue. */
+/** A template that `vm create` did not find, and that has the name of an image in the catalog. */
 interface MissingTemplate {
   readonly image: CloudImage
   /** The VMs to create from it. */

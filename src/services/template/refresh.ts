@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {checkRebuildable} from '../../domain/template/carry-over.js'
-import {endOfLifeWarnings, imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
+import {endOfLifeWarnings, imageNamed, type CloudImage} from '../../domain/template/image-catalog.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -41,7 +41,7 @@ interface TemplateRefreshRequest extends Pick<TemplateRequest, 'boot' | 'builder
   readonly names: readonly string[]
   /** Also rebuild templates that are at least this old. */
   readonly olderThanMs?: number
-  readonly catalogue: readonly CloudImage[]
+  readonly catalog: readonly CloudImage[]
   readonly imageStorage?: string
   /** Keep the old template under another name. */
   readonly keepOld: boolean
@@ -206,11 +206,11 @@ export class TemplateRefreshService extends Service {
 
   private async checkOutdated(
     built: BuiltHere,
-    {catalogue, olderThanMs}: TemplateRefreshRequest,
+    {catalog, olderThanMs}: TemplateRefreshRequest,
     signal: AbortSignal | undefined,
   ): Promise<Result<Judged, Failure>> {
     const {config, guest, provenance} = built
-    const image = imageNamed(catalogue, provenance.image)
+    const image = imageNamed(catalog, provenance.image)
     if (image.isErr()) return err(image.error)
     const checksum = await this.checksums.of(image.value, signal)
     if (checksum.isErr()) return err(checksum.error)

@@ -25,7 +25,7 @@ interface UrlHeaders {
 const TIMEOUT_MS = 10_000
 
 /**
- * Downloads from a loopback URL, or imitates the download of an image of the built-in catalogue. Throws a PveError with the message
+ * Downloads from a loopback URL, or imitates the download of an image of the built-in catalog. Throws a PveError with the message
  * of the node's download program.
  */
 export async function fetchUrl(

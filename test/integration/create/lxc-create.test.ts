@@ -133,7 +133,7 @@ for (const pveVersion of RELEASES) {
       expect(fetched.result.steps[0].step).to.equal('fetch')
     })
 
-    it('fetches a template of the catalogue when asked to', async () => {
+    it('fetches a template of the catalog when asked to', async () => {
       await start()
       const refused = await create('web', 'alpine-3.20', ...ON_LVM, '--no-download')
       expect(refused.exitCode).to.equal(5)

@@ -251,7 +251,7 @@ describe('template build on several nodes', () => {
   })
 
   it('builds from the images in the catalog', async () => {
-    const listed = (await run('template', 'catalogue')).json()
+    const listed = (await run('template', 'catalog')).json()
     expect(listed.map(({name}: {name: string}) => name)).to.include.members(['lab-1', 'ubuntu-24.04'])
     const unknown = await run('template', 'build', 'ubuntu-24.40')
     expect(unknown.exitCode).to.equal(5)

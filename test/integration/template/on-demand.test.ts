@@ -9,7 +9,7 @@ import {readOrigin, withOrigin} from '../../../src/domain/guest-config/origin.js
 import {NewServer, withRoles} from '../../helpers/proxmox/new-server.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
-import {officialImages} from '../../../src/domain/template/image-catalogue.js'
+import {officialImages} from '../../../src/domain/template/image-catalog.js'
 
 const CREATE = 'vm create web debian-13'
 const NETWORK = '--vlan 20 --ip 192.0.2.5/24 --gateway 192.0.2.1 --dns 192.0.2.53'
@@ -86,14 +86,14 @@ describe('building a template with the guest agent', () => {
     expect(names()).to.have.members(['debian-13', 'web'])
   })
 
-  it('builds every image of the catalogue', async () => {
+  it('builds every image of the catalog', async () => {
     for (const {name} of officialImages()) {
       const {exitCode, stderr} = await server.run(`template build ${name}`)
       expect(exitCode, stderr).to.equal(0)
     }
   }).timeout(180_000)
 
-  it('names similar images of the catalogue', async () => {
+  it('names similar images of the catalog', async () => {
     expect((await server.run('vm create web debian')).json().error.hint).to.contain('debian-12, debian-13')
   })
 

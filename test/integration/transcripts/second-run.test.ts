@@ -36,7 +36,7 @@ const READ_ONLY = [
   /^lxc (file pull|resume|suspend)$/,
   /^node (certificates|services|subscription|syslog|time|updates)$/,
   /^storage (add|content|usage)$/,
-  /^template (available|catalogue|files)$/,
+  /^template (available|catalog|files)$/,
   /^vm (cloudinit dump|file pull|screenshot)$/,
   /^vm agent (fsinfo|hostname|info|osinfo|ping|time|timezone|users|vcpus)$/,
 ]

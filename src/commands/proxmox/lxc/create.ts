@@ -9,7 +9,7 @@ import {CONTAINERS} from '../../../services/create/container.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
-  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID. If no storage has the template, it is downloaded from the catalogue.
+  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID. If no storage has the template, it is downloaded from the catalog.
 
 By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP. Without another key, root gets your default SSH public key.
 

@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 import {ok} from 'neverthrow'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {readOciReference} from '../../../domain/file/oci-reference.js'
-import {TemplateCatalogueService, type AvailableTemplate} from '../../../services/file/appliances.js'
+import {TemplateCatalogService, type AvailableTemplate} from '../../../services/file/appliances.js'
 import {textFlag} from '../../../cli/flags.js'
 
 const availableFlags = {
@@ -40,10 +40,10 @@ On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI reg
   ]
 
   protected async fetch({node, section}: AvailableFlags, {word}: {word?: string}) {
-    const service = await this.use(TemplateCatalogueService)
+    const service = await this.use(TemplateCatalogService)
     const image = word === undefined ? undefined : readOciReference(word)
     if (image !== undefined) return service.tags(image, node)
-    const offered = await this.unwrap(service.catalogue(node))
+    const offered = await this.unwrap(service.catalog(node))
     return ok(
       offered.filter(
         (appliance) =>

@@ -5,7 +5,7 @@ import {readTemplateBuild, templateBuildFlags} from '../../../cli/template/build
 import {builtText, targetLines, templatePreviewText} from '../../../cli/template/built-text.js'
 import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
-import {imageNamed} from '../../../domain/template/image-catalogue.js'
+import {imageNamed} from '../../../domain/template/image-catalog.js'
 import {TemplateBuildService, type BuiltTemplate, type TemplatePreview} from '../../../services/template/build.js'
 import {runChanges, plannedTogether} from '../../../cli/change.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
@@ -19,13 +19,13 @@ export default class TemplateBuild extends TemplateMakingCommand {
 
 That boot needs a network with access to the package mirror. The template keeps --bridge, --vlan and --net, but always uses DHCP: --ip, --gateway and --dns apply only to the boot. The agent has ten minutes to answer, unless you set --timeout.
 
-Use "template catalogue" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
+Use "template catalog" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
 
 Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --nodes, the JSON output has a "results" list and a "summary".`
 
   static override args = {
     image: Args.string({
-      description: 'Name of a cloud image from "template catalogue", e.g. ubuntu-24.04.',
+      description: 'Name of a cloud image from "template catalog", e.g. ubuntu-24.04.',
       required: true,
     }),
   }

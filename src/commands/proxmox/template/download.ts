@@ -26,7 +26,7 @@ ${FileDownloadCommand.description}`
     if (/^https?:/i.test(source)) return super.plan(service, source, flags)
     if (flags.name !== undefined || flags.checksum !== undefined || flags['checksum-file'] !== undefined) {
       this.fail('usage', '--name and --checksum can only be used with a URL', {
-        hint: 'Leave them out: templates from the catalogue are verified with their published checksum',
+        hint: 'Leave them out: templates from the catalog are verified with their published checksum',
       })
     }
 

@@ -60,7 +60,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
     const names = argv.map(String)
     const request = {
       names,
-      catalogue: await this.unwrap(knownImages(this.environment)),
+      catalog: await this.unwrap(knownImages(this.environment)),
       boot: this.unwrap(readTemplateBoot(flags)),
       builder: localBuilder(),
       keepOld: flags['keep-old'],

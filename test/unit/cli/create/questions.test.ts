@@ -63,7 +63,7 @@ const around = (more: Partial<WizardContext> = {}): WizardContext => ({
     {value: 'local:iso/debian.iso', text: 'debian.iso', nodes: ['pve1', 'pve2']},
     {value: 'fast:iso/Win11_24H2_English_x64.iso', text: 'Win11_24H2_English_x64.iso', nodes: ['pve1']},
   ],
-  catalogue: async () => [{value: 'alpine.tar.xz', text: 'alpine.tar.xz'}],
+  catalog: async () => [{value: 'alpine.tar.xz', text: 'alpine.tar.xz'}],
   ...more,
 })
 
@@ -240,9 +240,9 @@ describe('the prompts for a new guest', () => {
     expect(bridges.map(({value}) => value)).to.deep.equal(['', 'vmbr0', 'of-pve1'])
   })
 
-  it('the template prompt lists existing templates, then the rest of the catalogue with the newest Debian first', async () => {
-    const catalogue = async () => ['alma-9', 'debian', 'debian-9', 'debian-13'].map((value) => ({value, text: value}))
-    const choices = await choicesOf(questionFor(creationQuestions(around({catalogue}), true), 'template'))
+  it('the template prompt lists existing templates, then the rest of the catalog with the newest Debian first', async () => {
+    const catalog = async () => ['alma-9', 'debian', 'debian-9', 'debian-13'].map((value) => ({value, text: value}))
+    const choices = await choicesOf(questionFor(creationQuestions(around({catalog}), true), 'template'))
     expect(choices.map(({text}) => text)).to.deep.equal([
       'debian',
       'debian-13 (download)',

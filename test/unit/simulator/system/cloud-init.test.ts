@@ -6,7 +6,7 @@ import {AGENT_INSTALL_FAILED, CLOUD_INIT_RESULT} from '../../../../src/domain/gu
 import {errorsInResult} from '../../../../src/domain/guest-config/seed-status.js'
 import {seedImage} from '../../../../src/domain/guest-config/seed.js'
 import {parseUserData} from '../../../../src/domain/guest-config/user-data.js'
-import {officialImages} from '../../../../src/domain/template/image-catalogue.js'
+import {officialImages} from '../../../../src/domain/template/image-catalog.js'
 import {isoImage} from '../../../../src/domain/text/iso9660.js'
 import {execute} from '../../../../src/simulator/qemu/agent/agent.js'
 import {checksumListAt} from '../../../../src/simulator/storage/cloud-images.js'

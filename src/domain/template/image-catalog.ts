@@ -154,20 +154,20 @@ export function officialImages(): CloudImage[] {
 }
 
 /** All images by name. The user's own images replace built-in ones of the same name. */
-export function imageCatalogue(own: Readonly<Record<string, CloudImage>>): CloudImage[] {
+export function imageCatalog(own: Readonly<Record<string, CloudImage>>): CloudImage[] {
   const all = new Map(officialImages().map((image) => [image.name, image]))
   for (const image of Object.values(own)) all.set(image.name, image)
   return [...all.values()].sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}))
 }
 
 /** The image with this name, or a `not-found` failure that explains a removal or suggests a similar name. */
-export function imageNamed(catalogue: readonly CloudImage[], name: string): Result<CloudImage, Failure> {
-  const found = catalogue.find((image) => image.name === name)
+export function imageNamed(catalog: readonly CloudImage[], name: string): Result<CloudImage, Failure> {
+  const found = catalog.find((image) => image.name === name)
   if (found !== undefined) return ok(found)
-  const names = catalogue.map((image) => image.name)
+  const names = catalog.map((image) => image.name)
   const near = closest(name, names)
   return fail('not-found', removalNotice(name) ?? `image "${name}" not found`, {
-    hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox template catalogue; you can add others under images in the configuration`,
+    hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox template catalog; you can add others under images in the configuration`,
     details: {reason: 'image-unknown', image: name, images: names},
   })
 }
@@ -175,7 +175,7 @@ export function imageNamed(catalogue: readonly CloudImage[], name: string): Resu
 /** Explains why an image is no longer built in; undefined for any other name. */
 export function removalNotice(name: string): string | undefined {
   const removed = REMOVED_IMAGES[name]
-  return removed && `image "${name}" was removed from the catalogue, because ${removed.reason}`
+  return removed && `image "${name}" was removed from the catalog, because ${removed.reason}`
 }
 
 /** One warning if the image's last supported month (UTC) is over at `nowMs`, and otherwise none. */
@@ -184,6 +184,6 @@ export function endOfLifeWarnings({endOfLife, title}: CloudImage, nowMs: number)
   if (endOfLife === undefined || currentMonth <= endOfLife) return []
   return [
     `${title} reached its end of life in ${endOfLife}, and no longer gets regular security updates. ` +
-      'For other releases, see: homelab proxmox template catalogue',
+      'For other releases, see: homelab proxmox template catalog',
   ]
 }

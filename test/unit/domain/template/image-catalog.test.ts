@@ -3,11 +3,11 @@ import {expect} from 'chai'
 import {importName} from '../../../../src/domain/file/image.js'
 import {
   endOfLifeWarnings,
-  imageCatalogue,
+  imageCatalog,
   imageNamed,
   officialImages,
   type CloudImage,
-} from '../../../../src/domain/template/image-catalogue.js'
+} from '../../../../src/domain/template/image-catalog.js'
 import {loginUser} from '../../../../src/domain/template/login-user.js'
 import {checkGuestName} from '../../../../src/domain/guest/name.js'
 import {OS_TYPES} from '../../../../src/domain/create/vm-hardware.js'
@@ -20,7 +20,7 @@ const own: CloudImage = {
   osType: 'l26',
 }
 
-describe('the catalogue of images', () => {
+describe('the catalog of images', () => {
   it('the image catalog gets each distribution from its own server, over TLS, with a checksum', () => {
     const images = officialImages()
     const families = new Set(images.map(({name}) => name.replace(/-.*/, '')))
@@ -38,10 +38,10 @@ describe('the catalogue of images', () => {
   })
 
   it('configured images are listed, and override built-in ones with the same name', () => {
-    const catalogue = imageCatalogue({'debian-13': own, 'a-1': {...own, name: 'a-1'}})
-    expect(catalogue).to.have.length(officialImages().length + 1)
-    expect(catalogue[0]?.name).to.equal('a-1')
-    expect(imageNamed(catalogue, 'debian-13')._unsafeUnwrap()).to.equal(own)
+    const catalog = imageCatalog({'debian-13': own, 'a-1': {...own, name: 'a-1'}})
+    expect(catalog).to.have.length(officialImages().length + 1)
+    expect(catalog[0]?.name).to.equal('a-1')
+    expect(imageNamed(catalog, 'debian-13')._unsafeUnwrap()).to.equal(own)
   })
 
   it('an unknown image name gets a suggestion', () => {
@@ -60,7 +60,7 @@ describe('the catalogue of images', () => {
 
   it('a configured image can take the name of a removed one', () => {
     const alpine = {...own, name: 'alpine-3.23'}
-    expect(imageNamed(imageCatalogue({alpine}), alpine.name)._unsafeUnwrap()).to.equal(alpine)
+    expect(imageNamed(imageCatalog({alpine}), alpine.name)._unsafeUnwrap()).to.equal(alpine)
   })
 
   it('a VM from a removed image keeps its login user', () => {

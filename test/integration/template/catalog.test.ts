@@ -4,7 +4,7 @@ import {seedIn} from '../../../src/simulator/storage/seed-image.js'
 import {parseUserData} from '../../../src/simulator/system/cloud-init/user-data.js'
 import {NewServer} from '../../helpers/proxmox/new-server.js'
 
-describe('templates from the catalogue', () => {
+describe('templates from the catalog', () => {
   let server: NewServer
 
   beforeEach(async () => {
@@ -44,7 +44,7 @@ describe('templates from the catalogue', () => {
     server.cluster.simulator.world.store.of('guests').update(9000, {config: {...config, description}})
 
     const [removed, other] = (await server.run('template refresh')).json().results
-    expect(removed.error.message).to.contain('was removed from the catalogue')
+    expect(removed.error.message).to.contain('was removed from the catalog')
     expect(other.ok).to.equal(true)
     expect((await server.run('vm create web fedora-43')).exitCode).to.equal(0)
   })

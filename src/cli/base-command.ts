@@ -33,7 +33,7 @@ import {createPrompt, type Prompt} from './terminal/prompt.js'
 import {ConnectionNotes, waitOptionsFrom, type WaitFlagValues} from './terminal/wait-options.js'
 import {CommandError} from './command-error.js'
 import {Pve} from '../repositories/pve.js'
-import {outside} from './process/outside.js'
+import {externalNetwork} from './process/external-network.js'
 
 import type {Result, ResultAsync} from 'neverthrow'
 import type {ContextSettings} from '../config/configuration.js'
@@ -237,11 +237,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   async pve(): Promise<Pve> {
     const jumpProbe = async () => (await import('./shell/jump.js')).contextProbe(this)
-    this.#pve ??= this.connection().then((connection) => this.pveOf(connection, {...outside, jumpProbe}))
+    this.#pve ??= this.connection().then((connection) => this.pveOf(connection, {...externalNetwork, jumpProbe}))
     return this.#pve
   }
 
-  protected pveOf(connection: Connection, network = outside): Pve {
+  protected pveOf(connection: Connection, network = externalNetwork): Pve {
     return new Pve(connection, timingOf(this.runtime), {...network, allowsRealHosts: allowsRealHosts(this.runtime.env)})
   }
 

@@ -1,7 +1,7 @@
 import {okAsync, ResultAsync} from 'neverthrow'
 import type {CommandLine} from '../domain/access/command-line.js'
 import type {Failure} from '../domain/failure.js'
-import type {SettingSources} from './create/settings-of-line.js'
+import type {SettingSources} from './create/requested-settings.js'
 
 export type {SettingSources}
 
@@ -13,7 +13,7 @@ export function withNewGuests(line: CommandLine, sources: SettingSources): Resul
   const topic = /^proxmox (vm|lxc) create$/.exec(line.command)?.[1]
   if (topic === undefined) return okAsync(line)
   // Loaded late, because only these two commands need the tables of options.
-  return ResultAsync.fromSafePromise(import('./create/settings-of-line.js'))
-    .andThen(({settingsOfLine}) => settingsOfLine(topic === 'vm' ? 'qemu' : 'lxc', line.args, sources))
+  return ResultAsync.fromSafePromise(import('./create/requested-settings.js'))
+    .andThen(({requestedSettings}) => requestedSettings(topic === 'vm' ? 'qemu' : 'lxc', line.args, sources))
     .map((newGuests) => ({...line, newGuests}))
 }

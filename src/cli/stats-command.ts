@@ -1,5 +1,5 @@
 import {Flags, type Interfaces} from '@oclif/core'
-import {HISTORY_SPANS, type HistorySpan} from '../domain/guest/now.js'
+import {HISTORY_SPANS, type HistorySpan} from '../domain/guest/current-status.js'
 import {fanOut, type TargetResult} from '../services/operation/fan-out.js'
 import {BaseCommand} from './base-command.js'
 import {listFlags} from './flags.js'

@@ -35,19 +35,19 @@ export class Pve {
   constructor(
     readonly connection: Connection,
     readonly clock: Timing,
-    readonly outside: ExternalNetwork,
+    readonly externalNetwork: ExternalNetwork,
   ) {}
 
   /**
    * True if the simulator stands in for nodes and guests. Callers must then not start ssh or contact their addresses.
    */
   get simulatesHosts(): boolean {
-    return this.outside.allowsRealHosts !== true && this.connection.isSimulator()
+    return this.externalNetwork.allowsRealHosts !== true && this.connection.isSimulator()
   }
 
   /** Returns a `Pve` for the same cluster and login, with new services and therefore empty caches. */
   fresh(): Pve {
-    return new Pve(this.connection, this.clock, this.outside)
+    return new Pve(this.connection, this.clock, this.externalNetwork)
   }
 
   repository<R>(type: new (connection: Connection) => R): R {

@@ -1,4 +1,4 @@
-import {HISTORY_SPANS} from '../../src/domain/guest/now.js'
+import {HISTORY_SPANS} from '../../src/domain/guest/current-status.js'
 import {GuestRepository} from '../../src/repositories/guest/guests.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 

@@ -22,8 +22,11 @@ describe('access to nodes and guests', () => {
   })
 
   it('only sends network probes through ProbeService', () => {
-    expect(filesWith(/\boutside\.probe\b/)).to.deep.equal(['services/guest/probe.ts'])
-    expect(filesWith(/\bnetworkProbe\b/)).to.deep.equal(['cli/process/network-probe.ts', 'cli/process/outside.ts'])
+    expect(filesWith(/\bexternalNetwork\.probe\b/)).to.deep.equal(['services/guest/probe.ts'])
+    expect(filesWith(/\bnetworkProbe\b/)).to.deep.equal([
+      'cli/process/external-network.ts',
+      'cli/process/network-probe.ts',
+    ])
   })
 
   it('refuses local programs that would use SSH while the cluster is a simulator', async () => {

@@ -11,7 +11,7 @@ import {Pve} from '../../repositories/pve.js'
 import {RevertService, type InFlight, type Recorded} from '../../services/resource/revert.js'
 import {printable} from '../output/text-width.js'
 import {timingOf} from '../process/environment.js'
-import {outside} from '../process/outside.js'
+import {externalNetwork} from '../process/external-network.js'
 import {processRuntime, type Runtime} from '../process/runtime.js'
 
 /**
@@ -64,7 +64,7 @@ export async function runWatchdog(input: Readable, output: Writable, runtime: Ru
   const timing = timingOf(runtime)
   // A firewall that locks us out blocks new connections, so all requests share the one that is kept open.
   const connection = resumeSession(job.session, {clock: timing, random: timing.random}, 1)
-  const watchdog = new Watchdog(job, new Pve(connection, timing, outside), runtime)
+  const watchdog = new Watchdog(job, new Pve(connection, timing, externalNetwork), runtime)
   reply(await watchdog.guard(() => receive<Order>(), reply).finally(() => connection.close()))
 }
 

@@ -1,4 +1,4 @@
-import type {UsagePoint} from '../../domain/guest/now.js'
+import type {UsagePoint} from '../../domain/guest/current-status.js'
 import type {GuestStats} from '../../services/guest/stats.js'
 import type {Figure} from '../output/chart.js'
 import type {Column} from '../output/columns.js'

@@ -64,12 +64,12 @@ export class Recording {
    * @returns a warning if the record could not be written
    */
   async finish(isInterrupted: boolean): Promise<string | undefined> {
-    const {clock, connection, outside} = this.pve
+    const {clock, connection, externalNetwork} = this.pve
     await withTimeLimit(isInterrupted ? INTERRUPTED_TIMEOUT_MS : RESULT_TIMEOUT_MS, async (signal) => {
       // An interruption has aborted the connection of the command.
       const used = isInterrupted ? resumeSession(await connection.session(), {clock, random: clock.random}) : connection
       signal.addEventListener('abort', () => used.close())
-      await this.#recorder.finish(isInterrupted ? new Pve(used, clock, outside) : this.pve)
+      await this.#recorder.finish(isInterrupted ? new Pve(used, clock, externalNetwork) : this.pve)
       if (isInterrupted) used.close()
     })
     const id = this.#id

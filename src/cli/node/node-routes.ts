@@ -85,7 +85,7 @@ export class NodeRoutes {
     const probed = yield* await network.tcp(endpoint.host, endpoint.port, {timeoutMs: CONNECT_MS})
     if (probed.ok) return ok(direct)
     // The local end of a tunnel often gets the server's name in the hosts file, so that the certificate matches.
-    if ((await this.pve.outside.resolve(host)).some(isLoopbackHost)) return ok(direct)
+    if ((await this.pve.externalNetwork.resolve(host)).some(isLoopbackHost)) return ok(direct)
     return this.identified(node, {...direct, host}, probed.seen)
   }
 

@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
-import type {CurrentGuestStatus} from './now.js'
+import type {CurrentGuestStatus} from './current-status.js'
 import {closest} from '../text/suggest.js'
 
 /** A condition to wait for. `text` is what the user wrote. */

@@ -19,7 +19,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {Repository} from '../repository.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
-import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
 import {parseGuestStatus, pointFrom} from './status.js'
 
 export interface ShutdownOptions {

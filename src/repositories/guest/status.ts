@@ -1,5 +1,5 @@
 import {defined} from '../../domain/defined.js'
-import type {CurrentGuestStatus, UsagePoint} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus, UsagePoint} from '../../domain/guest/current-status.js'
 import {asFlag, asNumber, asRounded, asText, type Fields} from '../reply.js'
 import type {GuestRef} from './guest-api.js'
 

@@ -16,7 +16,7 @@ import {
 import {Repository} from '../repository.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {HistorySpan} from '../../domain/guest/now.js'
+import type {HistorySpan} from '../../domain/guest/current-status.js'
 import type {
   NodeCertificate,
   NodeService,

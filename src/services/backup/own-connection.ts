@@ -14,7 +14,7 @@ import {AddressService} from '../guest/addresses.js'
 export async function checkNotOwnConnection(pve: Pve, guest: Guest): Promise<Result<void, Failure>> {
   const url = pve.connection.endpoints.current?.url
   if (url === undefined) return ok()
-  const resolved = await pve.outside.resolve(new URL(url).hostname.replaceAll(/[[\]]/g, ''))
+  const resolved = await pve.externalNetwork.resolve(new URL(url).hostname.replaceAll(/[[\]]/g, ''))
   const ofLogin = resolved.flatMap((address) => parseIp(address) ?? []).filter((ip) => !isLoopback(ip))
   if (ofLogin.length === 0) return ok()
 

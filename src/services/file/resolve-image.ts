@@ -61,7 +61,7 @@ export class ImageResolver extends Service {
 
   /** The name contains a checksum of the file or its URL, because publishers reuse file names between versions. */
   private storedName(image: PublishedImage, files: readonly VolumeFile[]): ResultAsync<string, Failure> {
-    const {images} = this.pve.outside
+    const {images} = this.pve.externalNetwork
     return safeTry(async function* () {
       const source = image.checksum ?? (image.kind === 'url' ? image.location : yield* await images.digest(image))
       const stem = withSource(image.stem, source)
@@ -91,7 +91,7 @@ export class ImageResolver extends Service {
       }
 
       const startMs = awakeTime(clock)
-      const source = yield* await pve.outside.images.open(image, options)
+      const source = yield* await pve.externalNetwork.images.open(image, options)
       const later = {...options, deadline: options.deadline + awakeTime(clock) - startMs}
       const upload = {...target, source, verify: false, overwrite: false, ignoreSpace: false}
       const planned = await pve.service(FileUploadService).plan(upload)

@@ -73,7 +73,7 @@ export class HostKeyService extends Service {
           ...Object.values(this.settings.hosts ?? {}),
           ...endpoints.map(({url}) => new URL(url).hostname.replaceAll(/[[\]]/g, '')),
         ]
-        const resolved = await Promise.all(hosts.map((host) => this.pve.outside.resolve(host)))
+        const resolved = await Promise.all(hosts.map((host) => this.pve.externalNetwork.resolve(host)))
         return [...reported, ...resolved.flat()]
       })
     return this.#nodeAddresses

@@ -15,13 +15,13 @@ export class ProbeService extends Service {
   /** @param jumpProbe replaces the connection from this machine */
   async tcp(host: string, port: number, limits: ProbeLimits, jumpProbe?: PortProbe): Probed {
     if (jumpProbe !== undefined && !this.pve.simulatesHosts) return jumpProbe(host, port, limits)
-    if (!this.isSimulated(host)) return ok(await this.pve.outside.probe.tcp(host, port, limits))
+    if (!this.isSimulated(host)) return ok(await this.pve.externalNetwork.probe.tcp(host, port, limits))
     return this.simulate(host, `${host.includes(':') ? `[${host}]` : host}:${port}`, 'accepts connections')
   }
 
   async http(url: string, limits: ProbeLimits & {readonly anyCertificate: boolean}): Probed {
     const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
-    if (!this.isSimulated(host)) return ok(await this.pve.outside.probe.http(url, limits))
+    if (!this.isSimulated(host)) return ok(await this.pve.externalNetwork.probe.http(url, limits))
     return this.simulate(host, url, 'answers 200')
   }
 

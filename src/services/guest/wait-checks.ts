@@ -6,7 +6,7 @@ import {Service} from '../service.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {AddressFilter, GuestAddress} from '../../domain/guest/address.js'
-import type {CurrentGuestStatus} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -119,7 +119,7 @@ export class GuestChecks extends Service {
           case 'tcp': {
             const host = hostIn(await found())
             if (host.isErr()) return host.error
-            const jump = (await this.pve.outside.jumpProbe?.()) ?? ok(undefined)
+            const jump = (await this.pve.externalNetwork.jumpProbe?.()) ?? ok(undefined)
             if (jump.isErr()) return jump.error
             const probed = await this.probe.tcp(host.value, condition.port, this.limits(waitOptions), jump.value)
             // Repeating a failed login to the jump host could get this machine banned.

@@ -2,7 +2,7 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
-import type {CurrentGuestStatus} from '../../domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {
   checkConditions,

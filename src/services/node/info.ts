@@ -1,7 +1,7 @@
 import {errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import type {HistorySpan} from '../../domain/guest/now.js'
+import type {HistorySpan} from '../../domain/guest/current-status.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {
   clockOffset,

@@ -34,7 +34,7 @@ export class PublishedChecksums extends Service {
   private download(list: string, signal?: AbortSignal): PromiseLike<Result<string, Failure>> {
     const isOfficial = officialImages().some(({checksum}) => checksum.kind === 'list' && checksum.url === list)
     if (isOfficial && this.pve.connection.isSimulator()) return this.pve.repository(SimulatorRepository).checksums(list)
-    return this.pve.outside.fetchText(list, signal)
+    return this.pve.externalNetwork.fetchText(list, signal)
   }
 }
 

@@ -3,7 +3,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../src/domain/failure.js'
 import type {GuestType} from '../../../src/domain/guest.js'
 import {systemClock, type Clock} from '../../../src/domain/time/clock.js'
-import {outside} from '../../../src/cli/process/outside.js'
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
 import type {Connection} from '../../../src/proxmox/connection.js'
 import {Pve} from '../../../src/repositories/pve.js'
 import {BackupRestoreService} from '../../../src/services/backup/restore.js'
@@ -187,7 +187,7 @@ async function nameTrial(
     const before = new Map(guests().map((guest) => [guest.vmid, {name: nameOf(guest), state: stateOf(guest)}]))
     const ends = await Promise.all(
       commands.map(async ({run}) => {
-        const result = await run(new Pve(connection, {...CLOCK, random: Math.random}, outside))
+        const result = await run(new Pve(connection, {...CLOCK, random: Math.random}, externalNetwork))
         return result.match(
           () => 'ok',
           ({kind}) => kind,

@@ -10,7 +10,7 @@ import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection} from '../../../src/proxmox/connection.js'
 import {runCommand, type RunOptions, type RunningCommand} from '../cli/run-command.js'
 import {Pve, type Timing} from '../../../src/repositories/pve.js'
-import {outside} from '../../../src/cli/process/outside.js'
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
 
 // If a system prefers P-384, every connection computes a key that the simulator declines. That doubles the cost of a handshake.
 tls.DEFAULT_ECDH_CURVE = 'X25519:P-256:P-384:P-521'
@@ -89,5 +89,5 @@ export function pveFor(
     trust: {kind: 'pin', fingerprint: simulator.fingerprint},
     credentials: {kind: 'token', id: token.id, secret: new Secret(token.secret)},
   })
-  return new Pve(connection, timing, outside)
+  return new Pve(connection, timing, externalNetwork)
 }

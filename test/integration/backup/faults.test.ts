@@ -7,7 +7,7 @@ import type {BackupMade} from '../../../src/services/backup/verify.js'
 import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import {Pve} from '../../../src/repositories/pve.js'
-import {outside} from '../../../src/cli/process/outside.js'
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
 import {BackupWatch} from '../../../src/services/backup/watch.js'
 import {BackupRunService} from '../../../src/services/backup/run.js'
 import {GuestService} from '../../../src/services/lookup/guests.js'
@@ -408,7 +408,7 @@ async function backUp(cluster: TestCluster, vmid: number, storage: string) {
       sleep: (milliseconds: number, signal?: AbortSignal) => systemClock.sleep(Math.min(milliseconds, 25), signal),
       random: Math.random,
     }
-    const pve = new HastyPve(connection, timing, outside)
+    const pve = new HastyPve(connection, timing, externalNetwork)
     const service = pve.service(BackupRunService)
     const guest = (await pve.service(GuestService).find(undefined, String(vmid)))._unsafeUnwrap()
     return await service.run(guest, {mode: 'snapshot', storage}, {deadline: Date.now() + 15_000})

@@ -17,8 +17,8 @@ describe('a restore in place of the guest that carries the connection', () => {
   /** Plans the restore with a login whose host resolves to the address, and returns the reason of its refusal. */
   async function outcome(guest: string, address: string): Promise<unknown> {
     await done('backup', 'run', guest, '--storage', 'nas')
-    const {clock, connection, outside} = pveFor(cluster)
-    const pve = new Pve(connection, clock, {...outside, resolve: async () => ['198.51.100.1', address]})
+    const {clock, connection, externalNetwork} = pveFor(cluster)
+    const pve = new Pve(connection, clock, {...externalNetwork, resolve: async () => ['198.51.100.1', address]})
     const plan = await pve.service(BackupRestoreService).plan({
       backup: guest,
       places: {},

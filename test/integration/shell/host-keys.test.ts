@@ -12,9 +12,9 @@ describe('the host key that a guest reports', () => {
   after(() => cluster.stop())
 
   it("a guest's key is not used for the address behind the login's host or a name in ssh.hosts", async () => {
-    const {clock, connection, outside} = pveFor(cluster)
+    const {clock, connection, externalNetwork} = pveFor(cluster)
     const resolve = async (host: string) => [host === 'pve2.ts.net' ? '100.64.0.2' : '100.64.0.1']
-    const service = new HostKeyService(new Pve(connection, clock, {...outside, resolve}), {
+    const service = new HostKeyService(new Pve(connection, clock, {...externalNetwork, resolve}), {
       hosts: {pve2: 'pve2.ts.net'},
     })
     const doubted: string[] = []

@@ -9,7 +9,7 @@ import type {Plan} from '../../../src/services/operation/plan.js'
 import {cuttingProxy, type CuttingProxy} from './cutting-proxy.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {Pve} from '../../../src/repositories/pve.js'
-import {outside} from '../../../src/cli/process/outside.js'
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
 
 type UploadPlan = Plan<UploadPreview, UploadedFile>
 
@@ -39,9 +39,11 @@ describe('a connection that breaks during an upload', () => {
         secret: new Secret(cluster.simulator.tokenSecret),
       },
     })
-    uploads = new Pve(connection, {...systemClock, random: Math.random, sleep: async () => {}}, outside).service(
-      FileUploadService,
-    )
+    uploads = new Pve(
+      connection,
+      {...systemClock, random: Math.random, sleep: async () => {}},
+      externalNetwork,
+    ).service(FileUploadService)
   })
 
   afterEach('the server goes on', () => expect(unhandled).to.deep.equal([]))

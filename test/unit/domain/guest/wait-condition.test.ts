@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import type {CurrentGuestStatus} from '../../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../../../src/domain/guest/current-status.js'
 import {
   checkConditions,
   checkConditionByStatus,

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 
 import type {Guest} from '../../../../src/domain/guest.js'
-import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../../../src/domain/guest/current-status.js'
 import {StatsService} from '../../../../src/services/guest/stats.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'

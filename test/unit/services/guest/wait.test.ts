@@ -3,7 +3,7 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {GuestAddress} from '../../../../src/domain/guest/address.js'
-import type {CurrentGuestStatus} from '../../../../src/domain/guest/now.js'
+import type {CurrentGuestStatus} from '../../../../src/domain/guest/current-status.js'
 import {parseWaitCondition} from '../../../../src/domain/guest/wait-condition.js'
 import type {NetworkProbe, ProbeResult} from '../../../../src/domain/guest/network-probe.js'
 import type {WaitOptions} from '../../../../src/services/operation/wait-options.js'
@@ -76,7 +76,7 @@ function notify(story: Story) {
   const guests = story.listed === undefined ? [] : [{...vm, node: story.listed}]
   const cluster = {resources: () => okAsync({guests, nodes: [], storages: []})}
   const pve = new StubPve(clock).with(GuestRepository, monitor).with(Inventory, cluster).with(GuestProbe, senses)
-  const service = Object.assign(pve, {outside: {...pve.outside, probe}}).service(WaitService)
+  const service = Object.assign(pve, {externalNetwork: {...pve.externalNetwork, probe}}).service(WaitService)
   return {
     requested,
     clock,

@@ -2,7 +2,7 @@ import type {ExternalNetwork} from '../../repositories/pve.js'
 import {resolveHost} from '../../proxmox/lookup.js'
 
 /** Access to the network outside the cluster; passed in, because services do no I/O. */
-export const outside: ExternalNetwork = {
+export const externalNetwork: ExternalNetwork = {
   probe: {
     tcp: async (...target) => (await import('./network-probe.js')).networkProbe.tcp(...target),
     http: async (...target) => (await import('./network-probe.js')).networkProbe.http(...target),

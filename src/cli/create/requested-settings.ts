@@ -43,7 +43,7 @@ const SOURCES = new Set(['template', 'iso', 'image', 'empty', 'oci'])
  * defaults. Unlike the command itself, this accepts a missing name and flags without values, and reads no keys or passwords.
  * @returns the failure of a file or machine class that cannot be read
  */
-export function settingsOfLine(
+export function requestedSettings(
   type: GuestType,
   args: readonly string[],
   {context, environment, runtime}: SettingSources,

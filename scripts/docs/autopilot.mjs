@@ -93,7 +93,7 @@ function serviceSections([service], keyTable) {
   ])
   const presets = [...PRESETS].flatMap(([name, settings]) => [
     `### Service type ${code(name)}`,
-    `The service type ${code(name)} is a preset for the settings below. Keys that you set on the service override the preset values of its type. If you set \`compose\`, the service is backed up as a Docker Compose project instead of with the preset.`,
+    `The service type ${code(name)} is a preset for the settings below. Keys that you set on the service override them. If you set \`compose\`, the service is backed up as a Docker Compose project instead.`,
     codeBlock('yaml', stringify(settings).trim()),
   ])
   return [keyTable(shared), ...types, ...presets]
@@ -121,13 +121,13 @@ export function autopilotPage() {
   }
   return [
     '# Autopilot configuration',
-    'The file `homelab-autopilot.yaml` defines what the autopilot backs up, monitors and updates. `homelab autopilot init` creates the file, and `homelab autopilot validate` checks it.',
+    'The file `homelab-autopilot.yaml` defines what the autopilot backs up, monitors and updates. `homelab autopilot init` creates it, and `homelab autopilot validate` checks it.',
     codeBlock('yaml', EXAMPLE),
-    'The autopilot looks for its config file in the config folder and then in `/etc/homelab-autopilot`. An autopilot config file in the current folder takes precedence after you approve it with `homelab config trust`. Use `--file` or `HOMELAB_AUTOPILOT_FILE` to select a different autopilot config file.',
+    'The autopilot looks for its config file in the config folder and then in `/etc/homelab-autopilot`. One in the current folder takes precedence after you approve it with `homelab config trust`. Use `--file` or `HOMELAB_AUTOPILOT_FILE` to select a different file.',
     'Files in the `services.d` folder next to the config file define additional services. `homelab autopilot schema` prints a JSON Schema for editors.',
     '## Value types',
     table(['Type', 'Format'], VALUE_TYPES),
-    'Every secret has four alternative keys, such as `password`, `password_command`, `password_file` and `password_env`. Set only one of the four alternative keys for each secret.',
+    'Every secret has four alternative keys, such as `password`, `password_command`, `password_file` and `password_env`. Set only one of them.',
     'In the headings below, `[]` marks the entries of a list. A key with an empty Default column is optional and not set by default.',
     ...keySections(autopilotJsonSchema(), 'Top-level keys', customSections),
     '## Events',

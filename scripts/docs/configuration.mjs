@@ -25,10 +25,10 @@ export function configurationJsonSchema() {
 export function configurationPage() {
   return [
     '# Client configuration',
-    'The file `config.yaml` stores your clusters, your logins and the defaults for new guests. Run `homelab config path` to find the file.',
+    'The file `config.yaml` stores your clusters, your logins and the defaults for new guests. Run `homelab config path` to find it.',
     codeBlock('yaml', EXAMPLE),
-    'A project file named `.homelab.yaml` or `homelab.yaml` accepts the same keys as `config.yaml`. homelab ignores the contexts and images in a project file until you run `homelab config trust`.',
-    'Flags override [environment variables](environment.md), environment variables override the project file, and the project file overrides `config.yaml`.',
+    'A project file named `.homelab.yaml` or `homelab.yaml` accepts the same keys as `config.yaml`. homelab ignores its contexts and images until you run `homelab config trust`.',
+    'Flags override [environment variables](environment.md), which override the project file, which overrides `config.yaml`.',
     'Relative file paths in a config file are resolved from the folder of that file. In the headings below, `<name>` stands for a name that you choose. Editors can validate `config.yaml` with [config.schema.json](../config.schema.json).',
     ...keySections(configurationJsonSchema(), 'Top-level keys'),
   ]

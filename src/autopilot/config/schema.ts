@@ -175,7 +175,7 @@ const destinationKeys = {
   ...secretKeys('repository_password', 'Password of the restic repository.'),
   environment_file: optional(
     text,
-    'File with environment variables for restic, such as `AWS_ACCESS_KEY_ID`. In the restic environment file, write one `NAME=value` per line.',
+    'File with environment variables for restic, such as `AWS_ACCESS_KEY_ID`. Write one `NAME=value` per line.',
   ),
   retention: optional(
     retention,
@@ -303,7 +303,7 @@ const backup = z.strictObject({
   ),
   compression_level: optional(
     compressionLevel,
-    'Compression level for archives of files. Higher compression levels are slower and produce smaller archives. Default: 3 for zstd, 6 for gzip, 1 for lz4.',
+    'Compression level for archives of files. Higher levels are slower and produce smaller archives. Default: 3 for zstd, 6 for gzip, 1 for lz4.',
   ),
   command_timeout: optional(
     duration,
@@ -312,12 +312,12 @@ const backup = z.strictObject({
   ),
   export_cluster: optional(
     z.boolean(),
-    'Set to `false` to stop storing the daily recovery bundle, which includes an export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need the recovery bundle.',
+    'Set to `false` to stop storing the daily recovery bundle, which includes an export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need it.',
     true,
   ),
   system_files: optional(
     z.boolean(),
-    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads the system files over SSH. Encrypted destinations also get the corosync authentication key. An autopilot that is deployed to a container never reads that key.',
+    'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads them over SSH. Encrypted destinations also get the corosync authentication key. An autopilot that is deployed to a container never reads that key.',
     false,
   ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
@@ -414,7 +414,7 @@ const serviceRestoreTesting = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to exclude the service from restore tests.', true),
   priority: optional(
     z.enum(PRIORITIES),
-    'A service with `high` priority gets restore tests twice as often as the others. A service with `low` priority gets its first restore test after all other services.',
+    'A service with `high` priority gets restore tests twice as often as the others. One with `low` priority gets its first test after all the others.',
     'normal',
   ),
   health_checks: optional(
@@ -466,18 +466,18 @@ const update = z.strictObject({
 const updates = z.strictObject({
   mode: optional(
     z.enum(['report', 'apply']),
-    'In the update mode `report`, the daemon only notifies you of available updates. In the update mode `apply`, the daemon installs available updates.',
+    'With `report`, the daemon only notifies you of available updates. With `apply`, it installs them.',
     'report',
   ),
   schedule: optional(schedule, 'Schedule on which the daemon checks for updates or installs them.', '04:30'),
   window: optional(
     duration,
-    'How long after its scheduled time a missed update may still start. If the daemon was offline for longer than `updates.window`, a missed update waits for the next scheduled time.',
+    'How long after its scheduled time a missed update may still start. If the daemon was offline for longer, the update waits for the next scheduled time.',
     '2h',
   ),
   keep_snapshot: optional(
     duration,
-    'Time to keep the pre-update snapshot after a successful update. `homelab autopilot rollback` needs the snapshot taken before the update.',
+    'Time to keep the pre-update snapshot after a successful update. `homelab autopilot rollback` needs it.',
     '24h',
   ),
   min_age: optional(
@@ -496,7 +496,7 @@ const commonService = {
   name: uniqueName('service'),
   type: described(
     z.enum([...SERVICES.map(({type}) => type), ...PRESET_NAMES]),
-    'Service type. The service type determines what is backed up and which additional keys are allowed.',
+    'Service type, which determines what is backed up and which additional keys are allowed.',
   ),
   stored_as: optional(
     identifier,
@@ -531,11 +531,11 @@ const commonService = {
   ),
   depends_on: optional(
     words,
-    'Services that this service needs. When a dependency is down, the autopilot alerts about the dependency, not about the services that need it.',
+    'Services that this service needs. When one is down, the autopilot alerts about that one, not about the services that need it.',
   ),
   external_url: optional(
     webAddress,
-    'Public URL of the service. The autopilot checks the public URL of a service separately from the other health checks.',
+    'Public URL of the service. The autopilot checks it separately from the other health checks.',
   ),
   restore_testing: optional(serviceRestoreTesting, 'Restore test settings for the service.'),
 }
@@ -622,7 +622,7 @@ const common = {
   ),
   environment: optional(
     z.array(z.string().check(z.regex(/^[A-Za-z_]\w*$/))),
-    'Names of additional environment variables to pass to hooks, checks, plugins and commands. By default, hooks, checks, plugins and commands get only basic environment variables such as `PATH` and `HOME`.',
+    'Names of additional environment variables to pass to hooks, checks, plugins and commands. By default, they get only basic ones such as `PATH` and `HOME`.',
   ),
   program_timeout: optional(
     duration,
@@ -635,13 +635,13 @@ const common = {
   ),
   log_file: optional(
     path,
-    'File to which the daemon also writes its log, for machines without journald. The log file is rotated at 10 MiB, and three old files are kept.',
+    'File to which the daemon also writes its log, for machines without journald. It is rotated at 10 MiB, and three old files are kept.',
   ),
   backup: optional(backup, 'Backup schedule, destinations and retention.'),
   monitoring: optional(monitoring, 'Settings that apply to all health checks.'),
   heartbeat: optional(
     webAddress,
-    'URL that the autopilot requests after each round of health checks, so that an external monitor notices when the autopilot stops. While a service is down, the autopilot appends `/fail` to the heartbeat URL to alert the external monitor.',
+    'URL that the autopilot requests after each round of health checks, so that an external monitor notices when it stops. While a service is down, `/fail` is appended to alert the monitor.',
   ),
   dashboard: optional(dashboard, 'Settings for the dashboard.'),
   deploy: optional(
@@ -653,11 +653,11 @@ const common = {
   summary: optional(summary, 'Weekly notification that lists backups, copies, restore tests and open problems.'),
   guests: optional(
     z.literal('all'),
-    'Set `guests: all` to have the autopilot manage every VM and container, including guests that you create later. With `guests: all`, guests that are also listed under `services` keep their own settings.',
+    'Set `guests: all` to have the autopilot manage every VM and container, including those that you create later. Guests that are also listed under `services` keep their own settings.',
   ),
   except: optional(
     z.array(z.union([z.int(), z.string().check(z.refine((value) => parseExcept([value]).isOk()))])),
-    'Guests to exclude from `guests: all`. List the guests to exclude by name, VMID or a selector such as `tag=test`.',
+    'Guests to exclude from `guests: all`, by name, VMID or a selector such as `tag=test`.',
   ),
   services: optional(listOf(service), 'Services to back up, monitor and update.'),
   drills: optional(z.array(drill), 'Disaster recovery drills that `homelab autopilot drill` can run.'),
@@ -667,7 +667,7 @@ export const autopilotSchema = z.strictObject({
   ...common,
   global: optional(
     z.strictObject(common),
-    'Optional section that can contain any other top-level key of the config file. A key must not appear both under `global` and at the top level of the config file.',
+    'Optional section that can contain any other top-level key. A key must not appear both here and at the top level.',
   ),
 })
 

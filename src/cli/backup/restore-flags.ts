@@ -60,7 +60,7 @@ export const restoreFlags = {
   'keep-mounts': Flags.boolean({
     allowNo: true,
     description:
-      'Keep the bind mounts and raw LXC options of a container (needs root@pam or SSH). By default, a container restored as a new guest has no bind mounts.',
+      'Keep the bind mounts and raw LXC options of a container (needs root@pam or SSH). By default, a new guest has no bind mounts.',
     helpGroup: 'Overrides',
   }),
   bridge: textFlag(

@@ -36,7 +36,7 @@ export const containerOptions = {
     key: 'features',
     api: 'features',
   }),
-  timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's time zone.", 'ZONE', {send: timeZoneValue}),
+  timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's.", 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
     net: list(
       'Define a network interface in one value, e.g. name=eth0,bridge=vmbr1,ip=dhcp. The first one is net0, also in a clone. Use "none" for no network',
@@ -54,7 +54,7 @@ export const containerOptions = {
     ip6: text('IPv6 address in CIDR notation, auto (SLAAC) or dhcp.', 'CIDR'),
     gateway6: text('IPv6 gateway.', 'ADDRESS'),
     firewall: only('Enable the Proxmox VE firewall on the network interface.'),
-    dns: list("DNS servers to use instead of the node's DNS servers", 'ADDRESS[,ADDRESS]', {
+    dns: list("DNS servers to use instead of the node's", 'ADDRESS[,ADDRESS]', {
       api: 'nameserver',
       send: (servers: string[]) => asIs(servers.flatMap((list) => list.split(/[\s,]+/)).join(' ')),
     }),

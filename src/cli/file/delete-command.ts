@@ -23,7 +23,7 @@ const deleteFlags = {
 /** Deletes files from storages, unless a VM uses one in a drive. */
 export abstract class FileDeleteCommand extends BaseCommand {
   static override description =
-    "The command refuses to delete a file that is attached to a VM, or will be attached at the VM's next start. If a VM's configuration cannot be read, the command assumes that the VM uses the file and refuses to delete it. Use --force to delete a file even if a VM uses it."
+    "The command refuses to delete a file that is attached to a VM, or will be at the VM's next start. It also refuses if it cannot read a VM's configuration. Use --force to delete the file anyway."
   static override strict = false
   static override args = {file: fileArg}
   static override flags = deleteFlags

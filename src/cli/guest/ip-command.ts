@@ -13,8 +13,7 @@ export abstract class GuestIpCommand extends BaseCommand {
   static override flags = {
     ...addressFilterFlags,
     family: Flags.option({options: ['4', '6'] as const})({
-      description:
-        "Print only IPv4 or only IPv6 addresses. By default, a guest's IPv4 address is preferred over its IPv6 address.",
+      description: 'Print only IPv4 or only IPv6 addresses. By default, IPv4 is preferred.',
       helpGroup: 'ADDRESS',
     }),
     all: Flags.boolean({description: 'Print all matching IP addresses of the guest, one per line.'}),

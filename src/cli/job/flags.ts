@@ -67,13 +67,13 @@ export const jobFlags = {
     helpValue: 'ADDRESS,…',
   }),
   'mail-notification': Flags.string({
-    description: 'Choose whether to send an email after every run of the backup job or only after a failure.',
+    description: 'Choose whether to send an email after every run or only after a failure.',
     helpGroup: 'Notification',
     options: [...MAIL_NOTIFICATION_MODES],
   }),
   'notification-mode': Flags.string({
     description:
-      'Choose whether the backup job reports by direct email or through the Proxmox VE notification system. --notification-mode requires Proxmox VE 8.2 or later. The mode none turns notifications off, and requires Proxmox VE 9.3.',
+      'Report by direct email or through the Proxmox VE notification system. Requires Proxmox VE 8.2 or later. The mode none turns notifications off, and requires 9.3.',
     helpGroup: 'Notification',
     options: [...NOTIFICATION_MODES],
   }),

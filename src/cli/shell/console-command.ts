@@ -33,7 +33,7 @@ const consoleFlags = {
     default: async () => 0x1d,
     defaultHelp: async () => 'ctrl-]',
     description:
-      'Key that disconnects from the console: ctrl- followed by a letter or one of ] [ \\ ^ _. Use "none" to disable the key that disconnects from the console.',
+      'Key that disconnects from the console: ctrl- followed by a letter or one of ] [ \\ ^ _. Use "none" to disable it.',
     env: 'HOMELAB_ESCAPE',
   }),
   stdin: Flags.boolean({
@@ -153,7 +153,7 @@ const guestConsoleFlags = {
 export const vmConsoleFlags = {
   ...guestConsoleFlags,
   serial: Flags.option({options: ['serial0', 'serial1', 'serial2', 'serial3'] as const})({
-    description: "Serial port to connect to. Default: the port used as the VM's display, or the first serial port.",
+    description: "Serial port to connect to. Default: the port used as the VM's display, or the first one.",
     exclusive: ['web'],
   }),
 }

@@ -18,7 +18,7 @@ const EXPLAIN_AFTER_MS = 2000
 const MAX_SHARED_INPUT_BYTES = 16 * 1024 ** 2
 
 export const SEVERAL_GUESTS_HELP =
-  "With several guests or a selector, each guest gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is ignored, unless you add --stdin. Each guest's output appears when its command ends, with the guest's name before each line. If the command fails in any guest, the exit code is 9."
+  "With several guests or a selector, each one gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is ignored, unless you add --stdin. Each guest's output appears when its command ends, with its name before each line. If the command fails in any guest, the exit code is 9."
 
 export const execFlags = {
   shell: Flags.boolean({

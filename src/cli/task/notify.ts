@@ -9,12 +9,12 @@ import {textFlag} from '../flags.js'
 /** Flag of commands that wait for tasks. */
 export const notifyFlag = {
   'notify-cmd': textFlag(
-    'Run this shell command when homelab stops waiting for the tasks. The shell command receives the task results in the HOMELAB_TASK_* environment variables.',
+    'Run this shell command when homelab stops waiting. It receives the results in the HOMELAB_TASK_* environment variables.',
     'COMMAND',
   ),
 }
 
-export const NOTIFY_HELP = `Use --notify-cmd to run a local shell command when homelab stops waiting for the tasks. The --notify-cmd command also runs after a task failure or timeout, but not after Ctrl-C. The --notify-cmd command receives the task results in these environment variables:
+export const NOTIFY_HELP = `Use --notify-cmd to run a local shell command when homelab stops waiting. It also runs after a task failure or timeout, but not after Ctrl-C. It receives the results in these environment variables:
 - HOMELAB_TASK_OUTCOME: the worst outcome of all tasks (ok, warnings, timeout or failed)
 - HOMELAB_TASK_UPIDS: the task IDs, separated by spaces
 - HOMELAB_TASK_COUNT: the number of tasks
@@ -25,7 +25,7 @@ These variables describe the first task with the worst outcome:
 - HOMELAB_TASK_EXIT_STATUS: the task's exit status
 - HOMELAB_TASK_MESSAGE: the task's result as a readable sentence
 
-The output of the --notify-cmd command goes to stderr. If the --notify-cmd command fails, homelab prints a warning but keeps its own exit code.`
+The output of your command goes to stderr. If it fails, homelab prints a warning but keeps its own exit code.`
 
 type Outcome = TaskOutcome | 'timeout'
 const ORDER: readonly Outcome[] = ['ok', 'warnings', 'timeout', 'failed']

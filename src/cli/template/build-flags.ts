@@ -33,7 +33,7 @@ export const imageFileFlags = {
     allowNo: true,
     default: false,
     description:
-      'Keep the downloaded cloud image after building the template. A template build never deletes a cloud image that was already on the storage.',
+      'Keep the downloaded cloud image after building the template. One that was already on the storage is never deleted.',
   }),
 }
 

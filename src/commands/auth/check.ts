@@ -13,8 +13,8 @@ interface Checked {
 export default class AuthCheck extends PrivilegeCommand<Checked> {
   static override summary = 'Check whether you have permission to run a command.'
   static override description = [
-    'Compares your privileges with the privileges that a command needs, without running that command. Exits with code 10 if a privilege is missing.',
-    'If the command to check names a guest, your permissions on that guest are checked. If the command to check names no guest, your permissions on all guests are checked.',
+    'Compares your privileges with those that a command needs, without running it. Exits with code 10 if one is missing.',
+    'If the command names a guest, your permissions on that guest are checked. Otherwise, the check covers all guests.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> vm start web',

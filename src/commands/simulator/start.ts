@@ -9,8 +9,8 @@ import type {InstanceRecord} from '../../simulator/instance/instance-files.js'
 
 export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
   static override description = [
-    "The simulator runs in the background and listens only on loopback addresses. Starting the simulator adds a context (saved cluster connection) with the name of the simulator. If you have no current context, the simulator's context becomes the current one.",
-    'A stopped simulator resumes with its previous state. To start the simulator with a fresh cluster, use --fixture. A simulator that crashed always resumes with its previous state.',
+    'The simulator runs in the background and listens only on loopback addresses. Starting it adds a context (saved cluster connection) with the same name. If you have no current context, this one becomes current.',
+    'A stopped simulator resumes with its previous state. To start with a fresh cluster, use --fixture. After a crash, it always resumes.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -20,7 +20,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
     ...simulatorFlags,
     port: countFlag({
       description:
-        'API port of the first simulated node. With port 0, the simulator reuses its previous port or picks a free port.',
+        'API port of the first simulated node. With 0, the simulator reuses its previous port or picks a free one.',
       max: 65_535,
       min: 0,
     }),
@@ -35,7 +35,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
     }),
     speed: speedFlag({
       description:
-        'Speed of the simulator clock: a multiple of real time, instant, or stepped. With --speed stepped, the simulator clock moves only when you run `simulator advance`. Default: 1.',
+        'Speed of the simulator clock: a multiple of real time, instant, or stepped. With stepped, it moves only when you run `simulator advance`. Default: 1.',
     }),
     offline: Flags.string({
       description: 'Start the simulator with this node offline. Can be repeated.',

@@ -168,7 +168,7 @@ export const configurationSchema = z.strictObject({
   defaults: optional(defaults, 'Default settings for new guests in all contexts.'),
   nodes: optional(
     nodes,
-    'Default settings for new guests on individual nodes, by node name. The per-node settings in `nodes` override `defaults`.',
+    'Default settings for new guests on individual nodes, by node name. They override `defaults`.',
   ),
   contexts: optional(
     z.record(z.string(), context),
@@ -176,7 +176,7 @@ export const configurationSchema = z.strictObject({
   ),
   machineClasses: optional(
     z.record(z.string(), machineClass),
-    'Presets for new guests, by class name. Select a preset for a new guest with `--class`. A machine class overrides the guest settings in `defaults` and `nodes`.',
+    'Presets for new guests, by class name. Select one with `--class`. It overrides the settings in `defaults` and `nodes`.',
   ),
   images: optional(
     z.record(z.string(), z.strictObject(image)),

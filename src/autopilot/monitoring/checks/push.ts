@@ -9,7 +9,7 @@ const DEFAULT_INTERVAL = '25h'
 const settings = {
   interval: optional(
     duration,
-    'The `push` health check fails if your script does not request the push URL within this time.',
+    'The check fails if your script does not request the push URL within this time.',
     DEFAULT_INTERVAL,
   ),
 }

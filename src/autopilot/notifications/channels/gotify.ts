@@ -10,7 +10,7 @@ export const gotify = channelKind({
   type: 'gotify',
   description: 'Sends notifications to a Gotify server.',
   settings: {
-    url: requiredSecret('Gotify URL that includes the application token: `https://gotify.lan/message?token=TOKEN`.'),
+    url: requiredSecret('URL that includes the application token: `https://gotify.lan/message?token=TOKEN`.'),
     ...trustSettings,
   },
   send({url, ...trust}, {id, severity, title, ...message}) {

@@ -13,8 +13,8 @@ export const ntfy = channelKind({
   description: 'Publishes notifications to an ntfy topic.',
   menuNote: 'alerts on your phone; free app, no account needed',
   settings: {
-    url: requiredSecret('URL of the ntfy topic, such as `https://ntfy.sh/my-lab`.'),
-    token: secret('Access token for a protected ntfy topic.'),
+    url: requiredSecret('URL of the topic, such as `https://ntfy.sh/my-lab`.'),
+    token: secret('Access token for a protected topic.'),
     ...trustSettings,
   },
   async send({token, url, ...trust}, {id, severity, text, title, url: click}) {

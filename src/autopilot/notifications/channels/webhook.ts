@@ -16,7 +16,7 @@ export const webhook = channelKind({
   type: 'webhook',
   description: 'Sends each notification as JSON in an HTTP POST request.',
   settings: {
-    url: requiredSecret('Webhook URL that receives each notification as a POST request.'),
+    url: requiredSecret('URL that receives each notification as a POST request.'),
     format: optional(
       z.enum(['json', ...(Object.keys(FORMATS) as (keyof typeof FORMATS)[])]),
       'Format of the webhook request body. For Slack, Discord, Telegram and Gotify, prefer their own notification channel types to a webhook.',

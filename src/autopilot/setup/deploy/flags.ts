@@ -13,12 +13,12 @@ export const deployFlags = {
   ...CONTAINER_FLAGS,
   template: textFlag('Container template. Default: the latest Debian template.', 'TEMPLATE'),
   program: textFlag(
-    'Path to the standalone homelab binary for Linux amd64. --program is required unless you are running the standalone binary for Linux amd64.',
+    'Path to the standalone homelab binary for Linux amd64. Required unless that is what you are running.',
     'FILE',
   ),
   adopt: Flags.integer({
     description:
-      'Trust the existing container with this VMID as the autopilot container. Use this flag once for a container that was restored from a backup.',
+      'Trust the existing container with this VMID to run the autopilot. Needed once after you restore it from a backup.',
     helpValue: 'VMID',
   }),
   tls: Flags.boolean({

@@ -43,7 +43,7 @@ export const answerFlags = {
   }),
   'install-restic': Flags.boolean({
     description:
-      'Install restic with the package manager of this machine if it is missing. --yes alone never installs restic.',
+      'Install restic with the package manager of this machine if it is missing. --yes alone never installs it.',
   }),
   notify: Flags.option({
     description: 'How to receive alerts: on your phone with the ntfy app, or by email.',
@@ -51,10 +51,7 @@ export const answerFlags = {
   })(),
   'ntfy-server': textFlag('Send alerts through your own ntfy server. Default: https://ntfy.sh.', 'URL'),
   'mail-to': textFlag('Email address to send alerts to.', 'ADDRESS'),
-  'mail-server': textFlag(
-    'SMTP server for email alerts, as HOST or HOST:PORT. The default SMTP port is 587.',
-    'SERVER',
-  ),
+  'mail-server': textFlag('SMTP server for email alerts, as HOST or HOST:PORT. The default port is 587.', 'SERVER'),
   'mail-user': textFlag('SMTP user name. Default: the --mail-to address.', 'USER'),
   'mail-password-file': textFlag('Read the SMTP password from this file.', 'FILE'),
   updates: Flags.option({

@@ -23,8 +23,8 @@ import type {Question} from '../../../cli/terminal/questions.js'
 export default class AutopilotAddAlert extends AddCommand {
   static override summary = 'Add a notification channel for alerts.'
   static override description = [
-    'Sends a test alert, and adds the channel to the config file if that works. For ntfy, the command creates a topic with a random name, unless you pass the URL of your own topic with --url-file.',
-    'Tokens, passwords and webhook URLs are secrets, so no flag takes them directly. Type them at the prompt, or pass a file. The command copies each secret to the secrets folder, and the config file refers to the copy.',
+    'Sends a test alert, and adds the channel to the config file if that works. For ntfy, the command creates a topic with a random name, unless you pass the URL of your own with --url-file.',
+    'Tokens, passwords and webhook URLs are secrets, so no flag takes them directly. Type them at the prompt, or pass a file. The command copies each one to the secrets folder, and the config file refers to the copy.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -22,9 +22,9 @@ import {noMatch, GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'
-  static override description = `Set the retention policy with the --keep flags, or omit them to use each storage's own policy. The retention policy applies separately to each guest on each storage.
+  static override description = `Set the retention policy with the --keep flags, or omit them to use each storage's own. It applies separately to each guest on each storage.
 
-Proxmox VE selects the backups to delete. The command checks the backups to delete against the retention policy, lists them, and asks for confirmation. Pruning never deletes protected backups or renamed backup files. It also keeps the backups of another server's guest that has the same VMID as a guest in this cluster.
+Proxmox VE selects the backups to delete. The command checks them against the policy, lists them, and asks for confirmation. Pruning never deletes protected backups or renamed backup files. It also keeps the backups of another server's guest that has the same VMID as a guest in this cluster.
 
 To prune the backups of a deleted guest, pass its VMID or use --all.`
   static override strict = false

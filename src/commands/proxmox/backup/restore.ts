@@ -29,15 +29,15 @@ export default class BackupRestore extends BaseCommand {
 - To bring back a deleted guest unchanged: use none of these flags, or --vmid with its old VMID.
 - To move a guest from another server: use --keep-identity. It is refused if another guest has the same name, MAC address or static IP address. Bind mounts need --keep-mounts.
 
-Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
+Restoring as a new guest never affects the original. The new one gets its own MAC addresses. By default, it has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too. If the safety copy can only go to the Proxmox Backup Server that holds the backup, the backup must have passed a full test within the last day.
+An in-place restore overwrites the guest and deletes its snapshots. If it is running, add --stop. The command first makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete one. If the restore task fails, the command puts the copy back and exits with code 11, or with code 12 if that fails too. If the copy can only go to the Proxmox Backup Server that holds the backup, that backup must have passed a full test within the last day.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
 Only root@pam can restore USB and PCI devices, passed-through disks, bind mounts and raw LXC options. With any other login, such a guest is restored as root over SSH to its node. Without SSH access, the command changes nothing and prints the command to run on the node. Afterwards, every setting that differs from the backup is reported.
 
-Every disk in the backup is restored. A VM's disks are restored either to their original storages or all to one storage. A container's disks can each be restored to a different storage.`
+Every disk in the backup is restored. A VM's disks go either to their original storages or all to one. A container's can each go to a different storage.`
   static override args = {backup: backupArg}
   static override examples = [
     {

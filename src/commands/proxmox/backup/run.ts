@@ -23,9 +23,9 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupRun extends BaseCommand<BackupRunOutput> {
   static override summary = 'Back up VMs and containers now.'
-  static override description = `Each guest is backed up in a separate task. Different nodes run backups in parallel, but each node runs one backup at a time. When a backup task finishes, the command checks that the new backup is on the storage.
+  static override description = `Each guest is backed up in a separate task. Nodes work in parallel, but each runs one backup at a time. When a task finishes, the command checks that the new backup is on the storage.
 
-If a guest is already being backed up to the same storage, the command waits for that backup instead of starting another. When the command waits for a backup that was already running, the JSON output contains "adopted": true.
+If a guest is already being backed up to the same storage, the command waits for that backup instead of starting another. The JSON output then contains "adopted": true.
 
 The exit code is 12 if the command cannot tell whether a backup started.`
   static override examples = [

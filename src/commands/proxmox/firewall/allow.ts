@@ -7,8 +7,8 @@ import {OpenPortService, type OpenPort} from '../../../services/device/open-port
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'
   static override description = [
-    "Adds a firewall rule that allows incoming connections to the port. A guest's firewall rule takes effect only if the firewall is enabled on the cluster, the guest and the guest's network devices. The command reports whether the firewall is still disabled on the cluster, the guest or its network devices.",
-    'Use --enable to enable the firewall wherever it is still disabled. A guest with an enabled firewall accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
+    "Adds a rule that allows incoming connections to the port. A guest's rule takes effect only if the firewall is enabled on the cluster, the guest and its network devices. The command reports where it is still disabled.",
+    'Use --enable to turn it on in those places. A guest with an enabled firewall accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> web 443/tcp',
@@ -24,7 +24,7 @@ export default class FirewallAllow extends UndoableCommand {
   static override flags = {
     from: textFlag('Allow connections only from this IP address, network, alias or IP set (+NAME).', 'ADDRESS'),
     enable: Flags.boolean({
-      description: "Also enable the firewall on the cluster, the guest and the guest's network devices.",
+      description: 'Also enable the firewall on the cluster, the guest and its network devices.',
     }),
     ...confirmFlags,
     ...dryRunFlag,

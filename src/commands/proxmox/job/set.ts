@@ -9,9 +9,9 @@ import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobSet extends BaseCommand {
   static override summary = 'Update a backup job.'
-  static override description = `Use --add and --remove to edit the backup job's guest list. To replace the whole guest list of a backup job, name the guests after the job ID.
+  static override description = `Use --add and --remove to edit the job's guest list. To replace it, name the guests after the job ID.
 
-A backup job selects its guests in one of three ways: a guest list, --all or --pool. Setting a guest list, --all or --pool replaces the backup job's previous selection of guests.
+A job selects its guests in one of three ways: a list, --all or --pool. Setting any of them replaces the previous selection.
 
 A flag such as --keep-daily changes only its own rule, in the retention policy that the job has or inherits. It replaces keep-all. 0 removes a rule, and a job without rules keeps all backups. --keep replaces the whole policy. If a new policy or storage makes the next run delete backups that would otherwise be kept, the command asks for confirmation.
 

@@ -9,13 +9,13 @@ import {CONTAINERS} from '../../../services/create/container.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
-  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID. If no storage has the template, it is downloaded from the catalog.
+  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest match, such as debian-12-standard_12.7-1_amd64.tar.zst. You can also pass a full file name or a volume ID. If no storage has the template, it is downloaded from the catalog.
 
 By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP. Without another key, root gets your default SSH public key.
 
-To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them. When you clone a template, --mount adds mount points to those of the template. The first --net changes net0, the second changes or adds net1, and so on.
+To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them, and --mount adds to its mount points. The first --net changes net0, the second changes or adds net1, and so on.
 
-The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
+The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), then the per-node and finally the general defaults in your config file.`
   static override hiddenAliases = ['proxmox:ct:create']
   static override args = {
     name: Args.string({

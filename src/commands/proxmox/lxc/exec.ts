@@ -14,7 +14,7 @@ import {guestLabel, type Guest} from '../../../domain/guest.js'
 
 export default class LxcExec extends GuestExecCommand {
   static override summary = 'Run a command in a container (requires SSH to the node).'
-  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container, with /usr/local in PATH, TERM=xterm-256color and the locale C.UTF-8. An OCI container without /usr/bin/env keeps the environment of pct. Add --shell to use pipes, variables or globs in the command that you run in the guest.
+  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container, with /usr/local in PATH, TERM=xterm-256color and the locale C.UTF-8. An OCI container without /usr/bin/env keeps the environment of pct. Add --shell to use pipes, variables or globs.
 
 By default, homelab connects over SSH as root to the node's IP address in the cluster, or to the login's host if that address cannot be reached. SSH users other than root need sudo access to pct on the node. To change the SSH settings, add an ssh section to the context in your config file:
 

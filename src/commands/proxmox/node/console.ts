@@ -6,7 +6,7 @@ export default class NodeConsole extends ConsoleCommand {
   static override description = [
     'With its password, root@pam gets a root shell. Other users and API tokens get a login prompt. API tokens need Proxmox VE 9.',
     '--stdin waits for the prompt of the root shell, and exits with code 4 at a login prompt.',
-    'Press Ctrl-] to close the shell. The console sends every key except Ctrl-] to the node, including Ctrl-C.',
+    'Press Ctrl-] to close the shell. Every other key goes to the node, including Ctrl-C.',
     'Exits with code 0 when the shell is closed, or code 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [

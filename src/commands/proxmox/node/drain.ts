@@ -12,10 +12,10 @@ import {runChange} from '../../../cli/change.js'
 export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
   static override description = [
-    'Draining a node live-migrates its running VMs, and its running containers are restarted on their new nodes. Stopped guests stay on a drained node unless you use --with-stopped. Templates always stay on a drained node. To move the guests back to a drained node, use `homelab proxmox node return`.',
-    'Before draining a node, the command plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the migration plan and asks for confirmation. If a running guest cannot be migrated, `node drain` moves no guests unless you set --blocked.',
-    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access to the node, `node drain` skips maintenance mode and migrates HA guests one by one. A drain without SSH access cannot move a guest that an HA rule would send straight back to the node.',
-    'The migration plan is checked again before each guest moves. If the migration plan is no longer valid, the node drain stops with exit code 8. If the state of a guest is unknown, `node drain` stops with exit code 12. To resume an interrupted node drain, run the same command again.',
+    'Running VMs are live-migrated, and running containers are restarted on their new nodes. Stopped guests stay unless you use --with-stopped. Templates always stay. To move the guests back, use `homelab proxmox node return`.',
+    'The command first plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, it shows the plan and asks for confirmation. If a running guest cannot be migrated, nothing moves unless you set --blocked.',
+    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, it skips maintenance mode and migrates them one by one. It then cannot move a guest that an HA rule would send straight back.',
+    'The plan is checked again before each guest moves. If it is no longer valid, the drain stops with exit code 8, and if the state of a guest is unknown, with 12. To resume after an interruption, run the same command again.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',
@@ -30,10 +30,7 @@ export default class NodeDrain extends NodeMoveCommand {
     ...nodeMoveFlags,
     ...dryRunFlag,
     ...confirmFlags,
-    plan: textFlag(
-      'Run the migration plan saved in this file. With --dry-run, --plan saves the migration plan to the file instead of running it.',
-      'FILE',
-    ),
+    plan: textFlag('Run the migration plan saved in this file. With --dry-run, save it there instead.', 'FILE'),
     blocked: Flags.option({options: ['fail', 'shutdown', 'leave'] as const})({
       description:
         'How to handle running guests that cannot be migrated: abort the drain (fail), stop them until `node return` (shutdown), or keep them running (leave). Default: fail.',

@@ -19,9 +19,9 @@ type SnapshotCreateOutput = SnapshotOutput<SnapshotPreview, CreatedSnapshot>
 
 export default class SnapshotCreate extends BaseCommand<SnapshotCreateOutput> {
   static override summary = 'Take snapshots of VMs and containers.'
-  static override description = `Pass one or more guests, followed by the snapshot name. You can also set the snapshot name with --name. If you pass a single guest and no snapshot name, the snapshot is named ${DEFAULT_NAME_PATTERN}.
+  static override description = `Pass one or more guests, followed by the snapshot name, which you can also set with --name. If you pass a single guest and no name, the default is ${DEFAULT_NAME_PATTERN}.
 
-Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A snapshot named with {date} or {time} is marked as automatic, by adding homelab:auto to its description. By default, "snapshot prune" deletes only automatic snapshots.`
+The name can contain the placeholders {name}, {vmid}, {date} and {time}. A snapshot named with {date} or {time} is marked as automatic, by adding homelab:auto to its description. By default, "snapshot prune" deletes only automatic snapshots.`
   static override usage = '<%= command.id %> GUEST... [NAME] [--name PATTERN] [-l key=value...] [--all] [--ram]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade --description "Debian 12 to 13"',

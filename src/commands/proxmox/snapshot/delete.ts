@@ -11,9 +11,9 @@ type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
 
 export default class SnapshotDelete extends BaseCommand<SnapshotDeleteOutput> {
   static override summary = 'Delete snapshots of VMs and containers.'
-  static override description = `Pass a guest, followed by the snapshots to delete. To delete snapshots from several guests, select the guests with -l or --all and pass only the snapshot names. Selected guests that do not have the snapshot to delete are skipped.
+  static override description = `Pass a guest, followed by the snapshots to delete. For several guests, select them with -l or --all and pass only the snapshot names. Guests without the snapshot are skipped.
 
-If the storage fails to delete a snapshot, the guest may stay locked. After a failed snapshot deletion, unlock the guest as the error message describes, then retry with --force.`
+If the storage fails to delete a snapshot, the guest may stay locked. Unlock it as the error message describes, then retry with --force.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT... [-l key=value...] [--all] [--force] [-y]'
   static override hiddenAliases = ['proxmox:snapshot:rm']
   static override examples = [

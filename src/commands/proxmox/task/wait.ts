@@ -12,7 +12,7 @@ type TaskWaitOutput = Results<TaskReport> | TaskReport
 
 export default class TaskWait extends BaseCommand<TaskWaitOutput> {
   static override summary = 'Wait for tasks to finish.'
-  static override description = `By default, the command waits until all the tasks that you name have finished. With --any, the command returns when the first task succeeds or fails, and reports the remaining tasks as skipped.
+  static override description = `By default, the command waits until all the tasks that you name have finished. With --any, it returns when the first one succeeds or fails, and reports the rest as skipped.
 
 ${NOTIFY_HELP}`
 

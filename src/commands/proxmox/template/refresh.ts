@@ -11,9 +11,9 @@ import {localBuilder} from '../../../cli/template/builder.js'
 
 export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'
-  static override description = `By default, the command checks every template created by "template build". A template is rebuilt if a newer cloud image is available. Use --older-than to also rebuild templates past a certain age.
+  static override description = `By default, the command checks every template created by "template build", and rebuilds it if a newer cloud image is available. Use --older-than to also rebuild those past a certain age.
 
-A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old template. After a rebuild, the old template is deleted, or renamed if linked clones still depend on it. If rebuilding a template fails, the old template stays unchanged.
+A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old one, which is then deleted, or renamed if linked clones still depend on it. If the rebuild fails, the old template stays unchanged.
 
 To install the guest agent, the new image is booted once in the template's network, with DHCP. The network flags apply only to that boot.
 
@@ -23,7 +23,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
 
   static override args = {
     names: Args.string({
-      description: 'Names or VMIDs of the templates. Default: all templates created by "template build".',
+      description: 'Names or VMIDs of the templates. Default: all those created by "template build".',
       required: false,
     }),
   }

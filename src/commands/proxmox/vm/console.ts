@@ -3,11 +3,11 @@ import {GuestConsoleCommand, vmConsoleFlags} from '../../../cli/shell/console-co
 export default class VmConsole extends GuestConsoleCommand {
   static override summary = "Open a VM's serial console."
   static override description = [
-    `Press Ctrl-] to disconnect from the console. The console sends every key except Ctrl-] to the VM, including Ctrl-C.
+    `Press Ctrl-] to disconnect. Every other key goes to the VM, including Ctrl-C.
 
-The text console works only if the VM has a serial port. To add a serial port, run "vm config set NAME serial0=socket" and restart the VM. The guest OS must offer a login on the serial port, as most cloud images do. If a Linux VM has no serial login, add console=ttyS0 to the kernel command line and run a getty on ttyS0.
+The text console works only if the VM has a serial port. To add one, run "vm config set NAME serial0=socket" and restart the VM. The guest OS must offer a login on that port, as most cloud images do. If a Linux VM does not, add console=ttyS0 to the kernel command line and run a getty on ttyS0.
 
-A serial console cannot detect your terminal size. To set the terminal size of a serial console, run "stty rows 50 columns 120" in the VM.`,
+A serial console cannot detect your terminal size. To set it, run "stty rows 50 columns 120" in the VM.`,
     'Before Proxmox VE 9, consoles require a password login and do not accept API tokens. The exit code is 0 when the console session ends normally, and 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [

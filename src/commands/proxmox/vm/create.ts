@@ -9,9 +9,9 @@ export default class VmCreate extends GuestCreateCommand {
   static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
   static override description = `Choose one source for the VM: a TEMPLATE to clone, --iso for an installer, --image for a cloud image, or --empty for a blank disk. By default, the VM gets a free VMID and is placed on the node with the most free memory.
 
-If no template has the name, but "template catalog" has an image with that name, the template is built first.
+If no template has the name, but "template catalog" has an image that does, the template is built first.
 
-A clone keeps the template's settings unless you override them. When you clone a template, --disk adds disks to those of the template. The first --net changes net0, the second changes or adds net1, and so on.
+A clone keeps the template's settings unless you override them, and --disk adds to its disks. The first --net changes net0, the second changes or adds net1, and so on.
 
 A cloud-init VM without network settings uses DHCP. Without another key, it gets your default SSH public key.
 
@@ -22,9 +22,9 @@ A VM that is not cloned gets defaults for modern Linux:
 - a serial console, if you use --image
 - no guest agent, unless you pass --agent
 
-Windows VMs get different hardware defaults than Linux VMs, based on --os-type or the ISO file name. A Windows 11 VM gets UEFI, a TPM, 4 GiB of memory and a 64 GiB disk. If the node has virtio-win.iso, a new Windows VM gets that driver ISO as a second CD-ROM drive. Without the VirtIO driver ISO, a Windows VM gets disk and network hardware that Windows supports natively.
+Windows VMs get their own hardware defaults, based on --os-type or the ISO file name. Windows 11 gets UEFI, a TPM, 4 GiB of memory and a 64 GiB disk. If the node has the driver ISO virtio-win.iso, it is attached as a second CD-ROM drive. Otherwise, the VM gets disk and network hardware that Windows supports natively.
 
-The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
+The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), then the per-node and finally the general defaults in your config file.`
 
   static override args = {
     name: Args.string({

@@ -16,15 +16,15 @@ type Flags = FlagValues<typeof vmExecFlags>
 
 export default class VmExec extends GuestExecCommand<Flags> {
   static override summary = 'Run a command in a VM through its guest agent.'
-  static override description = `Your command runs in the VM as the guest agent's user, usually root, and has no terminal. Add --shell to use pipes, variables or globs in the command that you run in the guest. The output appears after your command finishes in the VM, and is limited to 16 MiB each for stdout and stderr.
+  static override description = `Your command runs in the VM as the guest agent's user, usually root, and has no terminal. Add --shell to use pipes, variables or globs. The output appears after the command finishes, and is limited to 16 MiB each for stdout and stderr.
 
-Piped input is passed to your command in the VM, up to 64 KiB. In a shell loop, add --no-stdin so that homelab does not consume the loop's input.
+Piped input is passed to your command, up to 64 KiB. In a shell loop, add --no-stdin so that homelab does not consume the loop's input.
 
 homelab exits with the exit code of the command in the VM, or 127 if the program is not found. If a signal kills your command, the exit code is 128 plus the signal number. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".
 
 ${SEVERAL_GUESTS_HELP}
 
-After Ctrl-C or a timeout, your command keeps running in the VM and homelab prints its process ID. You can pass empty or non-ASCII arguments to a command in a VM only if the VM has /bin/sh.`
+After Ctrl-C or a timeout, your command keeps running in the VM and homelab prints its process ID. Empty or non-ASCII arguments work only if the VM has /bin/sh.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web -- uptime',

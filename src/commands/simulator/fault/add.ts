@@ -16,10 +16,10 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
     }),
   }
   static override description = [
-    'Simulated request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat a simulated fault, use --nth, --times or --always.',
-    'Simulated task faults (task-fail, task-hang, task-kill, task-warn) affect the first running task that matches --type, --vmid and --node. The simulated fault worker-fail prevents a matching Proxmox VE task from starting.',
-    'Simulated cluster faults last until you clear them: lock, agent-refusal, bad-update, install-fail, cloud-init-hang, storage-full, storage-offline, storage-hang, storage-unmounted, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
-    'The simulated faults boot-hang, init-missing, kernel-panic, emergency-mode, unit-fail, unit-crash-loop, backup-damage, backup-verify, tickets-expired, node-online and pvestatd-resume are one-time events.',
+    'Request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat one, use --nth, --times or --always.',
+    'Task faults (task-fail, task-hang, task-kill, task-warn) affect the first running task that matches --type, --vmid and --node. worker-fail prevents a matching task from starting.',
+    'Cluster faults last until you clear them: lock, agent-refusal, bad-update, install-fail, cloud-init-hang, storage-full, storage-offline, storage-hang, storage-unmounted, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
+    'The faults boot-hang, init-missing, kernel-panic, emergency-mode, unit-fail, unit-crash-loop, backup-damage, backup-verify, tickets-expired, node-online and pvestatd-resume are one-time events.',
     'Stopping or resetting the simulator clears all faults.',
   ].join('\n\n')
   static override examples = [
@@ -35,62 +35,62 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   static override flags = {
     ...simulatorFlags,
     method: Flags.string({
-      description: 'Apply the simulated fault to requests with this HTTP method.',
+      description: 'Match requests with this HTTP method.',
       options: ['GET', 'POST', 'PUT', 'DELETE'],
     }),
     path: Flags.string({
       description:
-        'Apply the simulated fault to requests with this API path, without /api2/json. In the API path, use * for one path segment and ** for any number of segments.',
+        'Match requests with this API path, without /api2/json. Use * for one segment and ** for any number.',
       helpValue: 'PATTERN',
     }),
-    node: Flags.string({description: 'Node that the simulated fault applies to.', helpValue: 'NODE'}),
-    nth: countFlag({description: 'Trigger the simulated fault first on the Nth matching request or task. Default: 1.'}),
+    node: Flags.string({description: 'Node to affect.', helpValue: 'NODE'}),
+    nth: countFlag({description: 'Start at the Nth matching request or task. Default: 1.'}),
     every: countFlag({
-      description: 'Apply the simulated fault to every Nth matching request or task until the fault is cleared.',
+      description: 'Affect every Nth matching request or task until the fault is cleared.',
     }),
     times: countFlag({
-      description: 'Number of requests or tasks that the simulated fault affects. Default: 1.',
+      description: 'Number of requests or tasks to affect. Default: 1.',
       exclusive: ['always'],
     }),
     always: Flags.boolean({
-      description: 'Apply the simulated fault to every matching request or task until the fault is cleared.',
+      description: 'Affect every matching request or task until the fault is cleared.',
     }),
     status: countFlag({
-      description: 'HTTP status code that the simulator returns for a `fail` fault. Default: 500.',
+      description: 'HTTP status code that `fail` returns. Default: 500.',
       max: 599,
       min: 400,
     }),
     data: Flags.string({
-      description: 'JSON data that the simulator returns as the API response for an `answer` fault.',
+      description: 'JSON data that `answer` returns as the API response.',
       helpValue: 'JSON',
     }),
-    text: Flags.string({description: 'Error or warning message that the simulated fault returns.', helpValue: 'TEXT'}),
+    text: Flags.string({description: 'Error or warning message to return.', helpValue: 'TEXT'}),
     when: Flags.option({options: ['before', 'after'] as const})({
       description: 'Trigger the fault before or after the simulator processes the request. Default: before.',
     }),
-    seconds: durationFlag({description: 'How long a simulated `delay` fault delays a request, in real time.'}),
+    seconds: durationFlag({description: 'How long `delay` holds a request, in real time.'}),
     type: Flags.string({
-      description: 'Apply the simulated fault to tasks of this type, e.g. qmclone.',
+      description: 'Match tasks of this type, e.g. qmclone.',
       helpValue: 'TYPE',
     }),
-    vmid: countFlag({description: 'VMID of the guest that the simulated fault applies to.', min: 100}),
+    vmid: countFlag({description: 'VMID of the guest to affect.', min: 100}),
     lock: Flags.string({
-      description: 'Type of lock to put on the simulated guest. Default: backup.',
+      description: 'Type of lock to put on the guest. Default: backup.',
       helpValue: 'LOCK',
     }),
     command: Flags.string({
-      description: 'Command that the simulated guest agent refuses, e.g. exec or fsfreeze-freeze.',
+      description: 'Command that the guest agent refuses, e.g. exec or fsfreeze-freeze.',
       helpValue: 'COMMAND',
     }),
     storage: Flags.string({
-      description: 'Storage that the simulated fault applies to.',
+      description: 'Storage to affect.',
       helpValue: 'STORAGE',
     }),
     damage: Flags.option({options: BACKUP_DAMAGES})({
-      description: 'What a simulated `backup-damage` fault does to the newest backup of a guest. Default: truncated.',
+      description: 'What `backup-damage` does to the newest backup of a guest. Default: truncated.',
     }),
     free: diskSizeFlag({
-      description: 'Free space that a `storage-full` fault leaves on the simulated storage. Default: 0.',
+      description: 'Free space that `storage-full` leaves on the storage. Default: 0.',
     }),
   }
   static override summary = 'Inject a fault into the simulator.'

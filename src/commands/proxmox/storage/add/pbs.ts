@@ -10,7 +10,7 @@ export default class StorageAddPbs extends StorageAddCommand {
   static override summary = 'Add a Proxmox Backup Server datastore as storage.'
   static override description = `The command prompts for the password or API token secret. In scripts, pass the password with --password-stdin or --password-file.
 
-The nodes verify the backup server by its certificate fingerprint. If you omit --fingerprint and this machine does not trust the certificate, the command shows the certificate and asks you to confirm it.`
+The nodes verify the backup server by its certificate fingerprint. If you omit --fingerprint and this machine does not trust the certificate, the command shows it and asks you to confirm.`
   static override examples = [
     `pass show pbs | <%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --username 'backup@pbs!pve' --password-stdin --fingerprint "$FINGERPRINT"`,
     '<%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --namespace homelab --username backup@pbs',
@@ -33,15 +33,15 @@ The nodes verify the backup server by its certificate fingerprint. If you omit -
     }),
     'trusted-certificate': Flags.boolean({
       description:
-        "Do not pin the certificate fingerprint of the backup server. Use --trusted-certificate if the nodes already trust the backup server's certificate.",
+        'Do not pin the certificate fingerprint of the backup server. Use this if the nodes already trust its certificate.',
     }),
     'encryption-key-file': textFlag(
-      'Encrypt backups with the key in this file. Keep a copy of the encryption key, because you cannot restore the backups without it.',
+      'Encrypt backups with the key in this file. Keep a copy, because you cannot restore the backups without it.',
       'FILE',
     ),
     'master-pubkey-file': Flags.string({
       description:
-        'File with a public master key (PEM). With a master key, each backup includes a copy of its encryption key, which the private master key can recover.',
+        'File with a public master key (PEM). Each backup then includes a copy of its encryption key, which the private master key can recover.',
       helpValue: 'FILE',
       dependsOn: ['encryption-key-file'],
     }),

@@ -6,7 +6,7 @@ import type {GuestChange} from '../../../../services/lookup/guests.js'
 export default class VmCloudinitRegenerate extends GuestActionCommand {
   static override summary = 'Regenerate the cloud-init drive of VMs.'
   static override description =
-    'Regenerate the cloud-init drive after you change the cloud-init settings of a running VM. Proxmox VE also regenerates the cloud-init drive whenever a VM starts. Most guests apply cloud-init settings only at boot.'
+    'Regenerate the drive after you change the cloud-init settings of a running VM. Proxmox VE also does so whenever a VM starts. Most guests apply the settings only at boot.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> -l tag=lab',

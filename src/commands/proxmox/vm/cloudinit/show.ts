@@ -8,7 +8,7 @@ import {GuestService} from '../../../../services/lookup/guests.js'
 export default class VmCloudinitShow extends BaseCommand {
   static override summary = "Show a VM's cloud-init settings."
   static override description =
-    'The PENDING column shows changes that are not on the cloud-init drive yet. Run "vm cloudinit regenerate" to write pending changes to the cloud-init drive. Proxmox VE does not report IP address changes as pending cloud-init changes.'
+    'The PENDING column shows changes that are not on the cloud-init drive yet. Run "vm cloudinit regenerate" to write them. Proxmox VE does not report IP address changes as pending.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     "<%= config.bin %> <%= command.id %> web --jq '.values.sshkeys'",

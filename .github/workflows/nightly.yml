@@ -10,6 +10,19 @@ permissions:
   contents: read
 
 jobs:
+  # Lint has a faster type checker of its own, but editors use this one.
+  types:
+    name: tsc
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm ci --ignore-scripts
+      - run: npx tsc --noEmit
+
   long:
     name: Long tests (${{ matrix.part }})
     runs-on: ubuntu-24.04

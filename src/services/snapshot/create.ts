@@ -113,7 +113,7 @@ export class SnapshotCreateService extends Service {
     {automatic, description, name, ram}: NewSnapshot,
     waitOptions: ApplyOptions,
   ): ResultAsync<CreatedSnapshot, Failure> {
-    return this.steps(async function* () {
+    return this.steps<CreatedSnapshot>(async function* () {
       const what = `snapshot ${name} of ${guestLabel(guest)}`
       const change = {...changeOf(guest, guest.status, true), snapshot: name, ram, automatic}
       const upid = yield* await startGuestTask(

@@ -8,7 +8,7 @@ type DeletionPlans = readonly GuestPlan<SnapshotDeletion, DeletedSnapshots>[]
 
 /** Lists the snapshots to delete, and ends the command unless the user agrees. */
 export async function confirmDeletion(command: BaseCommand, plans: DeletionPlans, flags: ChangeFlags): Promise<void> {
-  announce(command, plans)
+  for (const line of plans.flatMap(({text}) => text.split('\n'))) command.note(`  ${line}`)
   const affected = plans.filter(({plan}) => plan.isOk() && plan.value.changes)
   const names = affected.flatMap(({plan}) => (plan.isOk() ? plan.value.preview.delete : []))
   const [first] = affected
@@ -19,11 +19,11 @@ export async function confirmDeletion(command: BaseCommand, plans: DeletionPlans
 
 /** Lists the snapshots to delete if `--yes` skips the question that would list them. */
 export function announceIfConfirmed(command: BaseCommand, plans: DeletionPlans, flags: ChangeFlags): void {
-  if (flags.yes === true && flags['dry-run'] !== true && flags['print-native'] !== true) announce(command, plans)
-}
-
-function announce(command: BaseCommand, plans: DeletionPlans): void {
-  for (const line of plans.flatMap(({text}) => text.split('\n'))) command.note(`  ${line}`)
+  if (flags.yes !== true || flags['dry-run'] === true || flags['print-native'] === true) return
+  for (const {plan, target} of plans) {
+    const names = plan.isOk() ? plan.value.preview.delete : []
+    for (const name of names) command.note(`deleting snapshot ${name} of ${guestLabel(target)}`)
+  }
 }
 
 /** Describes a planned deletion, with one line for each snapshot. */

@@ -32,6 +32,15 @@ function expectSame(text: string, expected: string): void {
   expect(part(text), command).to.equal(part(expected))
 }
 
+/** A command that goes ahead must not say "would", as a dry run does. */
+function expectNoPreviewWithYes(text: string): void {
+  for (const step of text.split(/^(?=[$?] )/m)) {
+    const [command = ''] = step.split('\n')
+    const goesAhead = / (--yes|-y)\b/.test(command) && !/ (--dry-run|-n)\b/.test(command)
+    if (goesAhead) expect(step, command).not.to.match(/^[| ]*would /m)
+  }
+}
+
 /** Defines a test for each scene of some topics. Refusals take as long as a quarter of all others. */
 export function playTranscripts(topics: 'refusals' | 'others'): void {
   const names = fs
@@ -56,6 +65,7 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
       for (const scene of scenes) {
         it(scene.title, async () => {
           const text = await playScene(cluster, scene)
+          expectNoPreviewWithYes(text)
           if (process.env['RECORD']) recorded.set(scene, text)
           else expectSame(text, scene.text)
         })

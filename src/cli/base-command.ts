@@ -52,6 +52,7 @@ import type {WaitOptions} from '../services/operation/wait-options.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
 import type {ifExistsFlag, keepExistingFlag, listFlags, warningsFlag} from './flags.js'
 import {StorageWatch} from '../proxmox/storage-watch.js'
+import type {FilteredList} from '../domain/access/filtered-lists.js'
 
 type Values = Record<string, unknown>
 
@@ -61,6 +62,9 @@ const ACTIONS = /^\/nodes\/[^/]+\/(qemu|lxc)\/\d+\/(status|agent)\/|\/(termproxy
 /** The flags that this class reads. Only some commands declare those that are not global. */
 type CommonFlags = GlobalFlags &
   Partial<Interfaces.InferredFlags<typeof ifExistsFlag & typeof keepExistingFlag & typeof listFlags>>
+
+/** What a command that only reads returns: rows, the fields of one thing, or a single value such as an address. */
+export type QueryKind = 'details' | 'list' | 'value'
 
 /** Base of all commands: global flags, output, errors, exit codes and signals. `run()` returns the JSON; `present` sets the text for people. */
 export abstract class BaseCommand<R extends object = object> extends Command {
@@ -76,6 +80,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected readonly isRecorded: boolean = true
   /** True if the command logs its work itself, and so needs no line for each step. */
   protected readonly hasOwnLog: boolean = false
+  /** Set if the command only reads. `details` accepts `--json a,b`, and `--all-contexts` merges the rows of a `list`. */
+  protected readonly queryKind: QueryKind | undefined = undefined
+  /** The list that the login must see completely before `--if-exists` accepts that a target is absent. */
+  protected readonly filteredList: FilteredList | undefined = undefined
   #part: ContextPart | undefined
   #recording: Promise<Recording> | undefined
   #flags: CommonFlags | undefined
@@ -121,7 +129,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return this.#jsonFields
   }
 
-  /** Words of the command, e.g. `proxmox`, `lxc`, `start`. */
+  /** Words of the command, e.g. `proxmox`, `lxc`, `start`. They are for messages and records, and must not decide behavior. */
   protected get commandWords(): readonly string[] {
     return (this.id ?? '').split(':')
   }
@@ -485,7 +493,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (!('all-contexts' in flags && flags['all-contexts']))
       this.hints = await hintsFor(this.runtime.platform, this.environment, flags.context)
     // Commands that only read can report a syntax error afterwards, and so start jq only once.
-    if (flags.jq !== undefined && !/:(ip|list|show|status)$/.test(this.id ?? '')) {
+    if (flags.jq !== undefined && this.queryKind === undefined) {
       const {checkJq} = await import('./output/jq.js')
       await this.unwrap(checkJq(flags.jq, this.signal))
     }
@@ -509,7 +517,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     surplus?: string,
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const flags = {...input.baseFlags, ...input.flags} as Interfaces.FlagInput
-    const hasFields = 'columns' in flags || /:(show|status)$/.test(this.id ?? '')
+    const hasFields = 'columns' in flags || this.queryKind === 'details'
     const line = hasFields ? takeJsonFields(argv, flags, surplus) : {argv}
     this.#jsonFields = line.fields
     const withValue = booleanWithValue(line.argv, flags)
@@ -561,10 +569,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected async tolerates(failed: Failure): Promise<boolean> {
     const flag = failed.kind === 'not-found' ? 'if-exists' : 'if-not-exists'
     if (failed.isDefinite !== true || this.#flags?.[flag] !== true) return false
-    if (flag === 'if-exists' && this.commandWords[0] === 'proxmox') {
+    if (flag === 'if-exists' && this.filteredList !== undefined) {
       const {Visibility} = await import('../services/access/visibility.js')
-      const topic = this.commandWords.slice(1, -1).join(' ')
-      await this.unwrap((await this.use(Visibility)).confirmAbsence(failed, topic))
+      await this.unwrap((await this.use(Visibility)).confirmAbsence(failed, this.filteredList))
     }
 
     this.note(`${failed.message}; nothing to do`)
@@ -611,7 +618,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const {runInAllContexts} = await import('./all-contexts/run.js')
     const SameCommand = this.constructor as new (argv: string[], config: Interfaces.Config) => BaseCommand
     const {exitCode, value, view} = await runInAllContexts(this, {
-      kind: /:(list|ls)$/.test(this.id ?? '') ? 'list' : 'report',
+      kind: this.queryKind === 'list' ? 'list' : 'report',
       environment: this.environment,
       renderOptions: this.#renderOptions(),
       tokens: raw,

@@ -2,7 +2,7 @@ import type {Interfaces} from '@oclif/core'
 import type {Result} from 'neverthrow'
 
 import type {Failure} from '../domain/failure.js'
-import {BaseCommand} from './base-command.js'
+import {BaseCommand, type QueryKind} from './base-command.js'
 import {listFlags} from './flags.js'
 import {globalFlags} from './global-flags.js'
 import type {Column} from './output/columns.js'
@@ -16,6 +16,8 @@ export type FlagValues<T> = Interfaces.InferredFlags<T>
  */
 export abstract class ListCommand<Row extends object, Flags = unknown, Args = unknown> extends BaseCommand<Row[]> {
   static override baseFlags = {...globalFlags, ...listFlags}
+
+  protected override readonly queryKind: QueryKind | undefined = 'list'
 
   /** All fields that a row can have. Those with `default: false` are shown on request. */
   protected abstract readonly columns: readonly Column<Row>[]

@@ -1,11 +1,22 @@
 import type {Interfaces} from '@oclif/core'
+import {dictionary} from '../domain/dictionary.js'
 import {failure, type Failure} from '../domain/failure.js'
 import {shellLine} from '../domain/text/shell-words.js'
 import {takesValue} from './flag-values.js'
 
+/** The commands that run a command in a guest. This is a table because it is needed before a command is loaded. */
+const REMOTE_COMMANDS = dictionary<'exec' | 'ssh'>({
+  'proxmox:ct:exec': 'exec',
+  'proxmox:ct:ssh': 'ssh',
+  'proxmox:lxc:exec': 'exec',
+  'proxmox:lxc:ssh': 'ssh',
+  'proxmox:vm:exec': 'exec',
+  'proxmox:vm:ssh': 'ssh',
+})
+
 /** True for the ID of a command whose last arguments are a command for a guest. */
 export function hasRemoteArguments(id: string): boolean {
-  return /^proxmox:(ct|lxc|vm):(exec|ssh)$/.test(id)
+  return REMOTE_COMMANDS[id] !== undefined
 }
 
 /**
@@ -19,7 +30,7 @@ export function misplacedFlag(
   argv: readonly string[],
   flags: Interfaces.FlagInput,
 ): {readonly failed: Failure; readonly ownWords: readonly string[]} | undefined {
-  const isExec = id.endsWith(':exec')
+  const isExec = REMOTE_COMMANDS[id] === 'exec'
   // For exec, all arguments before `--` are guests.
   if (!hasRemoteArguments(id) || (isExec && argv.includes('--'))) return undefined
   const isFlag = (word: string) => /^-./s.test(word)

@@ -63,6 +63,8 @@ export const attachedDiskArgs = {
 export abstract class GuestDiskPlaceCommand extends DeviceChangeCommand<{name: string; disk: string}, PlaceFlags> {
   static override baseFlags = DeviceChangeCommand.baseFlags
 
+  protected abstract readonly action: RequestedDisk['action']
+
   protected async plan(
     {disk, name}: {name: string; disk: string},
     {
@@ -75,7 +77,7 @@ export abstract class GuestDiskPlaceCommand extends DeviceChangeCommand<{name: s
       'working-storage': workingStorage,
     }: PlaceFlags,
   ) {
-    const action = this.commandWords.at(-1) as RequestedDisk['action']
+    const {action} = this
     const requested = {text: disk, action, overcommit, ...defined({keepExisting, mount, slot, storage, workingStorage})}
     return (await this.use(DiskPlaceService)).place(this.guestType, name, requested, await nodeShellOf(this))
   }

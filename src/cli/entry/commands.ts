@@ -96,6 +96,7 @@ export function showOf(kind: EntryKind) {
     static override args = idArg(kind)
     static override flags = flagsOf(kind)
     static resultFields = columnsOf(kind).map(({key}) => key)
+    protected override readonly queryKind = 'details'
 
     override async run(): Promise<Entry> {
       const {args, flags} = await this.parse()
@@ -327,6 +328,7 @@ export function deleteOf(kind: EntryKind) {
       ...dryRunFlag,
     }
     protected readonly kind = kind
+    protected override readonly filteredList = kind.filteredList
 
     override async run(): Promise<object> {
       const target = await this.target()

@@ -1,14 +1,14 @@
 import {Flags} from '@oclif/core'
 import {err, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {FILE_KINDS} from '../../domain/file/file.js'
+import {FILE_KINDS, type FileContent} from '../../domain/file/file.js'
 import {VolumeFileService, type DeletedFile, type FilePreview} from '../../services/file/files.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges} from '../change.js'
 import {ifExistsFlag, confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {contentOf, placeFlags} from './flags.js'
+import {placeFlags} from './flags.js'
 import {fileArg} from './show-command.js'
 
 const deleteFlags = {
@@ -28,7 +28,8 @@ export abstract class FileDeleteCommand extends BaseCommand {
   static override args = {file: fileArg}
   static override flags = deleteFlags
 
-  protected readonly content = contentOf(this.commandWords)
+  protected override readonly filteredList = 'storages'
+  protected abstract readonly content: FileContent
 
   override async run(): Promise<object> {
     const {argv, flags} = await this.parse(FileDeleteCommand)

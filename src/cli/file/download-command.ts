@@ -7,8 +7,9 @@ import {runChange} from '../change.js'
 import {dryRunFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {offerContent} from '../storage/offer-content.js'
-import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
+import {checksumFlags, checksumFrom, destinationFlags} from './flags.js'
 import {chosenStorageText, transferredText} from './table.js'
+import type {FileContent} from '../../domain/file/file.js'
 
 export const downloadFlags = {
   ...destinationFlags,
@@ -48,7 +49,7 @@ If you pass a checksum, a download that does not match is discarded. Without a c
   static override args = {source: Args.string({description: 'URL of the file to download.', required: true})}
   static override flags = downloadFlags
 
-  protected readonly content = contentOf(this.commandWords)
+  protected abstract readonly content: FileContent
 
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof FileDownloadCommand)

@@ -2,19 +2,12 @@ import {Flags} from '@oclif/core'
 import path from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import {checksumIn} from '../../domain/file/checksum-file.js'
-import {FILE_KINDS, type FileContent} from '../../domain/file/file.js'
 import {parseChecksum, type Checksum} from '../../domain/file/image.js'
 import type {Failure} from '../../domain/failure.js'
 import {parsedBy, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import type {Runtime} from '../process/runtime.js'
 import {readTextFile} from '../process/read-file.js'
-
-/** The content type of a command's topic: `proxmox iso …`. */
-export function contentOf([, topic]: readonly string[]): FileContent {
-  const contents = Object.keys(FILE_KINDS) as FileContent[]
-  return contents.find((content) => FILE_KINDS[content].topic === topic) ?? 'iso'
-}
 
 /** Flags that say where a new file goes. */
 export const destinationFlags = {

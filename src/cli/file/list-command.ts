@@ -1,7 +1,7 @@
 import {ok} from 'neverthrow'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {FILE_KINDS, type VolumeFile} from '../../domain/file/file.js'
-import {contentOf, type placeFlags} from './flags.js'
+import {FILE_KINDS, type FileContent, type VolumeFile} from '../../domain/file/file.js'
+import type {placeFlags} from './flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {textFlag} from '../flags.js'
 import {leftOut} from '../storage/table.js'
@@ -17,7 +17,7 @@ export abstract class FileListCommand extends ListCommand<VolumeFile, FlagValues
     node: textFlag('Filter by node.', 'NAME'),
   }
 
-  protected readonly content = contentOf(this.commandWords)
+  protected abstract readonly content: FileContent
   protected override readonly ofCluster = true
   protected readonly columns = fileColumns
 

@@ -3,8 +3,9 @@ import {guestLabel} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {VolumeFileService, type ShownFile} from '../../services/file/files.js'
 import {BaseCommand} from '../base-command.js'
-import {contentOf, placeFlags} from './flags.js'
+import {placeFlags} from './flags.js'
 import {asTime} from '../output/human.js'
+import type {FileContent} from '../../domain/file/file.js'
 
 export const fileArg = Args.string({description: 'File name or volume ID.', required: true})
 
@@ -12,7 +13,8 @@ export abstract class FileShowCommand extends BaseCommand<ShownFile> {
   static override args = {file: fileArg}
   static override flags = placeFlags
 
-  protected readonly content = contentOf(this.commandWords)
+  protected override readonly queryKind = 'details'
+  protected abstract readonly content: FileContent
 
   override async run(): Promise<ShownFile> {
     const {args, flags} = await this.parse(FileShowCommand)

@@ -1,6 +1,6 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
-import {normalFileName} from '../../domain/file/file.js'
+import {normalFileName, type FileContent} from '../../domain/file/file.js'
 import {checkSourceTag} from '../../domain/file/source-name.js'
 import {formatSize} from '../../domain/text/size.js'
 import {FileUploadService, type UploadPreview} from '../../services/file/upload.js'
@@ -11,7 +11,7 @@ import {parseLocalPath} from '../parser-input.js'
 import {imageReader} from '../process/image-reader.js'
 import {uploadSource} from '../process/upload-source.js'
 import {offerContent} from '../storage/offer-content.js'
-import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
+import {checksumFlags, checksumFrom, destinationFlags} from './flags.js'
 import {localImage, unpackedName} from './local-image.js'
 import {chosenStorageText, transferredText} from './table.js'
 
@@ -52,7 +52,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     ...warningsFlag,
   }
 
-  protected readonly content = contentOf(this.commandWords)
+  protected abstract readonly content: FileContent
 
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(FileUploadCommand)

@@ -45,6 +45,8 @@ export abstract class GuestConfigShowCommand extends BaseCommand<Shown> {
     at: textFlag('Show the configuration saved in this snapshot.', 'SNAPSHOT'),
   }
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<Shown> {
     const {args, flags} = await this.parse(GuestConfigShowCommand)
     const {pending, current, at} = flags

@@ -27,7 +27,7 @@ export const tagRenameArgs = {
   name: Args.string({description: 'The old tag, followed by the new tag.', required: false}),
 }
 
-/** Changes tags; the last word of the command is the action. The first argument is the guest, all others are tags; with -l or --all, all arguments are tags. */
+/** Changes tags. The first argument is the guest, all others are tags; with -l or --all, all arguments are tags. */
 export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, ConfigChange, ConfigPreview> {
   static override usage: string | undefined = undefined
   static override args = {
@@ -40,15 +40,24 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
 
   static override flags: Interfaces.FlagInput = guestActionFlags
 
-  readonly #kind = this.commandWords.at(-1) as TagEdit['kind']
-  protected readonly verb = VERBS[this.#kind].verb
-  protected readonly past = VERBS[this.#kind].past
-  /** Renaming a tag also applies to templates, which selectors otherwise skip. */
-  protected override readonly withTemplates = this.#kind === 'rename'
+  protected abstract readonly action: TagEdit['kind']
   #edit!: TagEdit
 
+  protected get verb(): string {
+    return VERBS[this.action].verb
+  }
+
+  protected get past(): string {
+    return VERBS[this.action].past
+  }
+
+  /** Renaming a tag also applies to templates, which selectors otherwise skip. */
+  protected override get withTemplates(): boolean {
+    return this.action === 'rename'
+  }
+
   protected override read(typed: readonly string[], flags: TagFlags) {
-    if (this.#kind === 'rename') {
+    if (this.action === 'rename') {
       const {from} = this.#fromTo(typed)
       const selector = flags.selector?.map((text) => `${text},tag=${from}`) ?? [`tag=${from}`]
       return {names: [], words: typed, flags: {...flags, all: false, selector}}
@@ -60,7 +69,7 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
 
   protected override async prepare(_guests: readonly Guest[], {none = false}: TagFlags): Promise<void> {
     if (none && this.words.length > 0) this.fail('usage', 'cannot combine --none with tags')
-    const kind = this.#kind
+    const kind = this.action
     if (kind === 'rename') this.#edit = {kind, ...this.#fromTo(this.words)}
     else this.#edit = {kind, tags: none ? [] : this.unwrap(readTags(this.words))}
   }
@@ -92,6 +101,8 @@ export abstract class GuestTagListCommand extends BaseCommand<TagUse[]> {
   }
 
   static override flags = {...listFlags, ...selectorFlag}
+
+  protected override readonly queryKind = 'list'
 
   override async run(): Promise<TagUse[]> {
     const {args, flags} = await this.parse(GuestTagListCommand)

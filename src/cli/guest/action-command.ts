@@ -141,16 +141,22 @@ export abstract class GuestActionCommand<
   }
 
   /** The guest type that the command selects; undefined for both VMs and containers. */
-  protected readonly selectedType = /^(vm|lxc)$/.test(this.commandWords[1] ?? '') ? this.guestType : undefined
+  protected readonly selectedType: GuestType | undefined = this.guestType
   /** The verb for messages, e.g. `stop` in "stop 3 VMs". */
   protected abstract readonly verb: string
   /** Past participle for the results, e.g. `stopped`. */
   protected abstract readonly past: string
-  protected readonly ask: AskWhen = 'never'
-  /** Whether selectors and `--all` include templates. */
-  protected readonly withTemplates: boolean = false
   /** Arguments that are not names of guests: snapshots, tags, settings. */
   protected words: readonly string[] = []
+
+  protected get ask(): AskWhen {
+    return 'never'
+  }
+
+  /** Whether selectors and `--all` include templates. */
+  protected get withTemplates(): boolean {
+    return false
+  }
 
   /** Checks the change of one guest; sends only GET requests. */
   protected abstract plan(guest: Guest, flags: Flags): PromiseLike<Result<Plan<Preview, Change>, Failure>>

@@ -6,7 +6,14 @@ import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
-import {confirmByName, isSelection, GuestActionCommand, guestActionFlags, type GuestPlan} from './action-command.js'
+import {
+  confirmByName,
+  isSelection,
+  GuestActionCommand,
+  type AskWhen,
+  guestActionFlags,
+  type GuestPlan,
+} from './action-command.js'
 import type {FlagValues} from '../list-command.js'
 
 const deleteFlags = {
@@ -33,10 +40,14 @@ type DeleteFlags = FlagValues<typeof deleteFlags>
 export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags, GuestChange, DeletionPreview> {
   static override flags = deleteFlags
 
+  protected override readonly filteredList = 'guests'
   protected readonly verb = 'delete'
   protected readonly past = 'deleted'
-  protected override readonly ask = 'always'
   #jobs: GuestJobs = {backups: undefined, replications: undefined}
+
+  protected override get ask(): AskWhen {
+    return 'always'
+  }
 
   protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
     const [first] = names

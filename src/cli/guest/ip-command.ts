@@ -23,6 +23,8 @@ export abstract class GuestIpCommand extends BaseCommand {
     }),
   }
 
+  protected override readonly queryKind = 'value'
+
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(GuestIpCommand)
     const request = {

@@ -11,6 +11,7 @@ import {countFlag, durationFlag, nativeFlag, bandwidthFlag, textFlag} from '../f
 import type {FlagValues} from '../list-command.js'
 import {
   GuestActionCommand,
+  type AskWhen,
   guestActionFlags,
   isSelection,
   type GuestActionFlags,
@@ -75,8 +76,11 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
   protected readonly verb = 'move'
   protected readonly past = 'moved'
-  protected override readonly ask = 'selection'
   #places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
+
+  protected override get ask(): AskWhen {
+    return 'selection'
+  }
 
   /** `migrate web pve2` is short for `migrate web --to pve2`, unless a guest is named pve2. */
   protected override async resolveArguments(read: ReadWords<MigrateFlags>): Promise<ReadWords<MigrateFlags>> {

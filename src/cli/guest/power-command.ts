@@ -64,14 +64,20 @@ const VERBS: Readonly<Record<PowerVerb, readonly [past: string, ask: AskWhen, di
 /** How long a shutdown task may take in addition to the guest's time limit. */
 const MARGIN_MS = 60_000
 
-/** Base of `start`, `stop` and similar commands; the last word of the command is the action. If a guest is already in the requested state, this counts as success. */
+/** Base of `start`, `stop` and similar commands. If a guest is already in the requested state, this counts as success. */
 export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, StartedGuest, PowerPreview> {
   // oclif stops collecting inherited statics at the first class that does not define them.
   static override args = GuestActionCommand.args
 
-  protected readonly verb = this.commandWords.at(-1) as PowerVerb
-  protected readonly past = VERBS[this.verb][0]
-  protected override readonly ask = VERBS[this.verb][1]
+  protected abstract override readonly verb: PowerVerb
+
+  protected get past(): string {
+    return VERBS[this.verb][0]
+  }
+
+  protected override get ask(): AskWhen {
+    return VERBS[this.verb][1]
+  }
 
   /** Waits long enough if a guest's own time limit exceeds the default timeout. */
   protected override async resolveArguments({flags, names}: ReadWords<PowerFlags>): Promise<ReadWords<PowerFlags>> {

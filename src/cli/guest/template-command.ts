@@ -1,7 +1,13 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {nativeFlag} from '../flags.js'
-import {GuestActionCommand, guestActionFlags, type GuestActionFlags, type GuestPlan} from './action-command.js'
+import {
+  GuestActionCommand,
+  type AskWhen,
+  guestActionFlags,
+  type GuestActionFlags,
+  type GuestPlan,
+} from './action-command.js'
 import {TemplateService, type TemplatePreview} from '../../services/template/convert.js'
 
 /** Converts guests to templates. Always asks for confirmation, because this cannot be undone. */
@@ -13,7 +19,10 @@ export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActio
 
   protected readonly verb = 'make a template of'
   protected readonly past = 'converted to a template'
-  protected override readonly ask = 'always'
+
+  protected override get ask(): AskWhen {
+    return 'always'
+  }
 
   protected async plan(guest: Guest) {
     return (await this.use(TemplateService)).plan(guest)

@@ -1,7 +1,13 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {UnlockService, type UnlockChange, type UnlockPreview} from '../../services/guest/unlock.js'
 import {nativeFlag} from '../flags.js'
-import {GuestActionCommand, guestActionFlags, type GuestActionFlags, type GuestPlan} from './action-command.js'
+import {
+  GuestActionCommand,
+  type AskWhen,
+  guestActionFlags,
+  type GuestActionFlags,
+  type GuestPlan,
+} from './action-command.js'
 
 /** Removes locks of guests, after checking that no running task has set them. */
 export abstract class GuestUnlockCommand extends GuestActionCommand<GuestActionFlags, UnlockChange, UnlockPreview> {
@@ -9,7 +15,10 @@ export abstract class GuestUnlockCommand extends GuestActionCommand<GuestActionF
 
   protected readonly verb = 'unlock'
   protected readonly past = 'unlocked'
-  protected override readonly ask = 'always'
+
+  protected override get ask(): AskWhen {
+    return 'always'
+  }
 
   protected async plan(guest: Guest) {
     return (await this.use(UnlockService)).plan(guest)

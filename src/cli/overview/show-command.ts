@@ -20,6 +20,8 @@ export abstract class GuestShowCommand extends BaseCommand {
   /** The help lists the JSON fields of this type. */
   declare readonly resultType: ShownGuest
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<ShownGuest | WebPage> {
     const {args, flags} = await this.parse(GuestShowCommand)
     if (flags.web) {

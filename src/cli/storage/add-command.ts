@@ -17,11 +17,12 @@ type AddFlags = StorageFlagValues & FlagValues<ReturnType<typeof addFlags>>
 export abstract class StorageAddCommand extends BaseCommand {
   static override args = {storage: Args.string({description: 'Name of the storage.', required: true})}
 
+  protected abstract readonly type: StorageTypeName
+
   override async run(): Promise<object> {
     const {args, flags} = await this.parse<AddFlags, GlobalFlags, {storage: string}>()
     const {storage} = args
-    const {prompt, runtime} = this
-    const type = this.commandWords.at(-1) as StorageTypeName
+    const {prompt, runtime, type} = this
     const values = this.unwrap(valuesFrom(type, flags))
     const {native, read} = storageSecrets(flags, this.passwordQuestion(values), {prompt, runtime})
     const changes = await this.use(StorageChangeService)

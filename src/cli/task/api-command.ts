@@ -47,11 +47,13 @@ export abstract class ApiCommand extends BaseCommand {
 
   static override flags: Partial<typeof writeFlags> = writeFlags
 
+  protected abstract readonly method: Method
+
   override async run(): Promise<object> {
     const parsed = await this.parse()
     const path = parsed.args['path'] as string
     const flags = parsed.flags as Partial<FlagValues<typeof writeFlags>>
-    const method = this.commandWords.at(-1) as Method
+    const {method} = this
     const params = this.unwrap(parseParams(flags.data ?? []))
     for (const [key, value] of Object.entries(params)) {
       if (typeof value === 'string' && value.startsWith('@'))

@@ -9,6 +9,8 @@ export default class AuthStatus extends ConfigurationCommand<CheckedLogin> {
   static override summary = 'Show the current login and check that it works.'
   static override description = 'Exits with code 4 if the cluster rejects your credentials.'
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<CheckedLogin> {
     const {args} = await this.parse(AuthStatus)
     const checked = await this.checkLogin(await this.chosenContext(args.context))

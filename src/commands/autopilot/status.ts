@@ -41,6 +41,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     ),
   }
 
+  protected override readonly queryKind = 'details'
   protected override readonly needsGuests = 'quick'
 
   async run(): Promise<object> {

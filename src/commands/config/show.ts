@@ -10,6 +10,8 @@ export default class ConfigShow extends ConfigurationCommand<ShownConfiguration>
   ]
   static override summary = 'Show the effective configuration.'
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<ShownConfiguration> {
     await this.parse(ConfigShow)
     const shown = shownConfiguration(await this.unwrap(this.configuration()))

@@ -9,6 +9,8 @@ export default class ContextShow extends ConfigurationCommand<ContextRow> {
   static override summary = 'Show the settings of a context.'
   static override description = 'Passwords and token secrets are never shown.'
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<ContextRow> {
     const {args} = await this.parse(ContextShow)
     const context = await this.chosenContext(args.name)

@@ -11,6 +11,8 @@ export default class SimulatorStatus extends SimulatorCommand<SimulatorRow> {
   static override flags = simulatorFlags
   static override summary = 'Show the status and address of a simulator.'
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<SimulatorRow> {
     const {flags} = await this.parse(SimulatorStatus)
     const {name} = flags

@@ -10,6 +10,7 @@ export const USER: EntryKind = {
   noun: 'user',
   idDescription: 'User ID as NAME@REALM, e.g. ann@pve.',
   topic: 'user',
+  filteredList: 'accounts',
   path: '/access/users',
   list: {path: '/access/users', parameters: {full: '1'}},
   id: 'userid',
@@ -35,6 +36,7 @@ export const USER: EntryKind = {
 export const GROUP: EntryKind = {
   noun: 'group',
   topic: 'group',
+  filteredList: 'accounts',
   path: '/access/groups',
   id: 'groupid',
   example: 'family',
@@ -160,6 +162,7 @@ export const POOL: EntryKind = {
   noun: 'pool',
   about: 'A resource pool groups guests and storages, so that you can grant permissions on all of them at once.',
   topic: 'pool',
+  filteredList: 'pools',
   path: '/pools',
   // A nested pool can only be named in a parameter, not in the path.
   entryPath: (id) => (id.includes('/') ? '/pools' : '/pools/{poolid}'),

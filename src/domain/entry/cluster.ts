@@ -34,6 +34,7 @@ export const REPLICATION: EntryKind = {
   about: 'A replication job copies the disks of a guest to another node on a schedule.',
   idDescription: 'ID of the replication job as VMID-NUMBER, e.g. 100-0.',
   topic: 'replication',
+  filteredList: 'guests',
   path: '/cluster/replication',
   id: 'id',
   example: '100-0',
@@ -62,6 +63,7 @@ export const PCI_MAPPING: EntryKind = {
   about:
     'A PCI mapping gives a PCI device one name across the cluster. Pass --map once for each node that has the mapped device.',
   topic: 'mapping pci',
+  filteredList: 'mappings',
   path: '/cluster/mapping/pci',
   example: 'gpu',
   sample: '--map node=pve1,path=0000:01:00.0,id=10de:1c03',
@@ -96,6 +98,7 @@ export const USB_MAPPING: EntryKind = {
   about:
     'A USB mapping gives a USB device one name across the cluster. Pass --map once for each node that has the mapped device.',
   topic: 'mapping usb',
+  filteredList: 'mappings',
   path: '/cluster/mapping/usb',
   example: 'zigbee',
   sample: '--map node=pve1,id=10c4:ea60',
@@ -118,6 +121,7 @@ export const DIRECTORY_MAPPING: EntryKind = {
   about:
     'A directory mapping names a directory on the nodes that can be shared with VMs. Pass --map once for each node that has the mapped directory.',
   topic: 'mapping dir',
+  filteredList: 'mappings',
   path: '/cluster/mapping/dir',
   since: '8.4',
   example: 'media',

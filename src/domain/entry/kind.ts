@@ -1,4 +1,5 @@
 import {formatPropertyString} from '../text/property-string.js'
+import type {FilteredList} from '../access/filtered-lists.js'
 
 /**
  * How a value is represented in the API and shown to users. `inverse`: a flag with the opposite meaning in the API. `texts`:
@@ -46,6 +47,8 @@ export interface EntryKind {
   readonly plural?: string
   /** Topic of the commands: `metric-server` for `homelab proxmox metric-server list`. */
   readonly topic: string
+  /** Set if Proxmox VE omits the entries that a login may not see. */
+  readonly filteredList?: FilteredList
   /**
    * Path in the API, e.g. `/nodes/{node}/network`. Placeholders are replaced from the location, or with fields of the entry. With
    * `owner`, the path is relative to the owner's.

@@ -26,6 +26,15 @@ export interface CheckedPrivilege {
   readonly granted: boolean
 }
 
+const CREATES_GUEST: ReadonlySet<string> = new Set([
+  'autopilot restore',
+  'proxmox backup restore',
+  'proxmox lxc clone',
+  'proxmox lxc create',
+  'proxmox vm clone',
+  'proxmox vm create',
+])
+
 /** Determines which privileges a login needs for a command. */
 export class CommandAccess extends Service {
   private readonly access = this.pve.repository(AccessRepository)
@@ -149,8 +158,8 @@ export class CommandAccess extends Service {
 /** Returns undefined for a command that has no rules, and relies on its recorded uses. */
 function grantsByRule(line: CommandLine, release: string): readonly string[] | undefined {
   // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
-  if (/^proxmox (?:vm|lxc) ssh$/.test(line.command))
-    return grantsFor([], recordedUses({command: line.command.replace(/ssh$/, 'ip')}, release))
+  if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
+  if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
   if (line.newGuests === undefined) return backupGrants(line, release)
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
   return line.newGuests.flatMap((settings) => creationGrants(type, settings, release))
@@ -162,9 +171,7 @@ function grantsByRule(line: CommandLine, release: string): readonly string[] | u
  */
 function isForNewGuest({command, options}: CommandLine, privilege: string): boolean {
   if (options.includes('--in-place')) return false
-  return (
-    / (clone|create|restore)$/.test(command) && !/^proxmox (snapshot|job) /.test(command) && privilege !== 'VM.Clone'
-  )
+  return CREATES_GUEST.has(command) && privilege !== 'VM.Clone'
 }
 
 /**

@@ -1,6 +1,6 @@
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
-import {dictionary} from '../../domain/dictionary.js'
+import {FILTERED_LISTS, type FilteredList} from '../../domain/access/filtered-lists.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
@@ -9,39 +9,6 @@ interface Permission {
   readonly path: string
   readonly privilege: string
 }
-
-const GUESTS = [{path: '/vms', privilege: 'VM.Audit'}]
-const STORAGES = [{path: '/storage', privilege: 'Datastore.Audit'}]
-const ACCOUNTS = [{path: '/access/groups', privilege: 'Sys.Audit'}]
-const NETWORKS = [{path: '/sdn', privilege: 'SDN.Audit'}]
-const MAPPINGS = [{path: '/mapping', privilege: 'Mapping.Audit'}]
-
-/** Command topics whose lists Proxmox VE filters silently, with the privileges that together show everything. */
-const FILTERED_LISTS: Readonly<Record<string, readonly Permission[]>> = dictionary({
-  vm: GUESTS,
-  lxc: GUESTS,
-  snapshot: GUESTS,
-  replication: GUESTS,
-  storage: STORAGES,
-  iso: STORAGES,
-  image: STORAGES,
-  template: STORAGES,
-  backup: [
-    {path: '/storage', privilege: 'Datastore.AllocateSpace'},
-    {path: '/vms', privilege: 'VM.Backup'},
-  ],
-  user: ACCOUNTS,
-  group: ACCOUNTS,
-  acl: [{path: '/access', privilege: 'Sys.Audit'}],
-  pool: [{path: '/pool', privilege: 'Pool.Audit'}],
-  network: NETWORKS,
-  'sdn zone': NETWORKS,
-  'sdn vnet': NETWORKS,
-  'sdn subnet': NETWORKS,
-  'mapping dir': MAPPINGS,
-  'mapping pci': MAPPINGS,
-  'mapping usb': MAPPINGS,
-})
 
 /**
  * Explains missing guests. Proxmox VE hides everything that a login may not see, so "not found" can mean missing
@@ -59,9 +26,9 @@ export class Visibility extends Service {
       .andThen((paths) => errAsync(Object.keys(paths).length > 0 ? missing : noPermissions(missing)))
   }
 
-  /** Fails with `permission` if what is missing from the list of a topic, e.g. `sdn zone`, may only be hidden. */
-  confirmAbsence(missing: Failure, topic: string): ResultAsync<void, Failure> {
-    const checks = (FILTERED_LISTS[topic] ?? []).map((needed) => this.requirePermission(needed, missing))
+  /** Fails with `permission` if what is missing from a list may only be hidden. */
+  confirmAbsence(missing: Failure, list: FilteredList): ResultAsync<void, Failure> {
+    const checks = FILTERED_LISTS[list].map((needed) => this.requirePermission(needed, missing))
     return ResultAsync.combine(checks).map(() => undefined)
   }
 

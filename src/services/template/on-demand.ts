@@ -51,7 +51,7 @@ export function confirmMissing(
     const offline = namelessHint(guests, 'qemu')
     if (offline !== undefined) return err(unsure(`It may be on an offline node. ${offline}`))
     const hidden = unsure('It may be hidden from this login, which lacks VM.Audit on /vms')
-    const confirmed = pve.service(Visibility).confirmAbsence(notFound, 'vm')
+    const confirmed = pve.service(Visibility).confirmAbsence(notFound, 'guests')
     return confirmed.mapErr((failed) => (failed.kind === 'permission' ? hidden : failed))
   })
 }

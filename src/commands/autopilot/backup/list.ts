@@ -26,6 +26,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
   static override strict = false
   static override flags = listFlags
 
+  protected override readonly queryKind = 'list'
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run() {

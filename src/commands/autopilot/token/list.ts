@@ -9,6 +9,8 @@ export default class AutopilotTokenList extends CredentialCommand {
   static override examples = ['<%= config.bin %> <%= command.id %>']
   static override flags = listFlags
 
+  protected override readonly queryKind = 'list'
+
   async run() {
     await this.parse(AutopilotTokenList)
     return this.present((await this.credentials()).list(), {

@@ -10,6 +10,8 @@ export default class AclRemove extends GrantCommand {
     '<%= config.bin %> <%= command.id %> web --role PVEVMUser --user ann@pve',
   ]
   static override flags = {...GrantCommand.flags, ...ifExistsFlag, ...confirmFlags}
+
+  protected override readonly filteredList = 'acl'
   protected readonly action = 'remove'
 
   protected async plan(grant: Grant) {

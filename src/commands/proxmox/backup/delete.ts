@@ -44,6 +44,8 @@ To delete backups according to a retention policy, use "backup prune".`
     ...warningsFlag,
   }
 
+  protected override readonly filteredList = 'backups'
+
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupDelete)
     for (const name of argv as string[]) this.unwrap(requireExplicitBackup(name))

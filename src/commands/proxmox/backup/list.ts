@@ -38,6 +38,8 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     ...allContextsFlag,
   }
 
+  protected override readonly queryKind = 'list'
+
   async run(): Promise<WithCreatedAt<Backup>[]> {
     const {argv, flags} = await this.parse(BackupList)
     const names = argv as string[]

@@ -11,6 +11,8 @@ export default class BackupShow extends BackupCommand<WithCreatedAt<BackupDetail
     '<%= config.bin %> <%= command.id %> nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst',
   ]
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<WithCreatedAt<BackupDetails>> {
     const {args, flags} = await this.parse(BackupShow)
     const backup = await this.backup(args.backup, flags.node)

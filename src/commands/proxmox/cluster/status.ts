@@ -9,6 +9,8 @@ export default class ClusterStatusCommand extends BaseCommand<ClusterHealth> {
     "<%= config.bin %> <%= command.id %> --jq '.quorate'",
   ]
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<ClusterHealth> {
     await this.parse(ClusterStatusCommand)
     const health = await this.use(ClusterHealthService)

@@ -6,6 +6,8 @@ export default class HaStatusCommand extends BaseCommand<HaStatus> {
   static override summary = 'Show the quorum, the HA master and the state of each HA guest.'
   static override examples = ['<%= config.bin %> <%= command.id %>']
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<HaStatus> {
     await this.parse()
     const status = await this.unwrap((await this.use(HaService)).status())

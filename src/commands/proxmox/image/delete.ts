@@ -7,4 +7,6 @@ export default class ImageDelete extends FileDeleteCommand {
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --node pve1',
     '<%= config.bin %> <%= command.id %> nas:import/debian-13.qcow2 --yes',
   ]
+
+  protected readonly content = 'import'
 }

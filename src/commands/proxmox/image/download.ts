@@ -7,4 +7,6 @@ export default class ImageDownload extends FileDownloadCommand {
     '<%= config.bin %> <%= command.id %> https://cloud.debian.org/debian-13.qcow2 --node pve1 --checksum "sha256:$SHA256"',
     '<%= config.bin %> <%= command.id %> https://cloud.debian.org/debian-13.qcow2 --dry-run',
   ]
+
+  protected readonly content = 'import'
 }

@@ -6,4 +6,6 @@ export default class ImageShow extends FileShowCommand {
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --node pve1',
     '<%= config.bin %> <%= command.id %> local:import/debian-13.qcow2 --json',
   ]
+
+  protected readonly content = 'import'
 }

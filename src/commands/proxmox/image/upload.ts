@@ -11,4 +11,6 @@ export default class ImageUpload extends FileUploadCommand {
       description: 'Upload from stdin',
     },
   ]
+
+  protected readonly content = 'import'
 }

@@ -7,4 +7,6 @@ export default class IsoDelete extends FileDeleteCommand {
     '<%= config.bin %> <%= command.id %> debian-13.iso --node pve1',
     '<%= config.bin %> <%= command.id %> nas:iso/debian-13.iso --yes',
   ]
+
+  protected readonly content = 'iso'
 }

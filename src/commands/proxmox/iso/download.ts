@@ -8,4 +8,6 @@ export default class IsoDownload extends FileDownloadCommand {
     '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --node pve1 --checksum "sha256:$SHA256"',
     '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --dry-run',
   ]
+
+  protected readonly content = 'iso'
 }

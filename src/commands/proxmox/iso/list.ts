@@ -8,4 +8,6 @@ export default class IsoList extends FileListCommand {
     '<%= config.bin %> <%= command.id %> --node pve1 --sort sizeBytes:desc',
     {command: '<%= config.bin %> <%= command.id %> --jq ".[].volume"', description: 'Print only the volume IDs'},
   ]
+
+  protected readonly content = 'iso'
 }

@@ -6,4 +6,6 @@ export default class IsoShow extends FileShowCommand {
     '<%= config.bin %> <%= command.id %> debian-13.iso --node pve1',
     '<%= config.bin %> <%= command.id %> local:iso/debian-13.iso --json',
   ]
+
+  protected readonly content = 'iso'
 }

@@ -10,4 +10,6 @@ export default class IsoUpload extends FileUploadCommand {
       description: 'Upload from stdin',
     },
   ]
+
+  protected readonly content = 'iso'
 }

@@ -8,6 +8,8 @@ export default class JobShow extends BaseCommand<JobDetails> {
   static override args = {job: Args.string({description: 'ID of the backup job.', required: true})}
   static override examples = ['<%= config.bin %> <%= command.id %> nightly']
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<JobDetails> {
     const {args} = await this.parse(JobShow)
     const jobs = await this.use(BackupJobService)

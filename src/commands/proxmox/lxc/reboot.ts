@@ -8,4 +8,6 @@ export default class LxcReboot extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev --yes',
   ]
   static override flags = restartFlags
+
+  protected readonly verb = 'reboot'
 }

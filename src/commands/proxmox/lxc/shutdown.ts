@@ -9,4 +9,6 @@ export default class LxcShutdown extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev --parallel 8 --yes',
   ]
   static override flags = shutdownFlags
+
+  protected readonly verb = 'shutdown'
 }

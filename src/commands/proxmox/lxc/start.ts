@@ -10,4 +10,6 @@ export default class LxcStart extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> dns --wait-for tcp:53',
   ]
   static override flags = startFlags
+
+  protected readonly verb = 'start'
 }

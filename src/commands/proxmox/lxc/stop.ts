@@ -8,4 +8,6 @@ export default class LxcStop extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev,status=running --yes',
   ]
   static override flags = powerFlags
+
+  protected readonly verb = 'stop'
 }

@@ -14,6 +14,8 @@ export default class NodeShow extends BaseCommand<NodeDetails> {
   ]
   static override args = nodeArgument
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<NodeDetails> {
     const {args} = await this.parse(NodeShow)
     const node = this.unwrap(await nodeOf(args, await this.pve()))

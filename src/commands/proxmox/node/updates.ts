@@ -25,6 +25,8 @@ export default class NodeUpdates extends ListCommand<NodeUpdate, UpdateFlags, No
   static override args = nodeArgument
   static override flags = updateFlags
 
+  /** Not only a query, because a flag refreshes the index on the node. */
+  protected override readonly queryKind = undefined
   protected override readonly nameKey = 'package'
   protected readonly noun = 'updates'
   protected readonly columns = [

@@ -7,6 +7,8 @@ export default class PoolShow extends BaseCommand<PoolContent> {
   static override examples = ['<%= config.bin %> <%= command.id %> lab']
   static override args = {pool: Args.string({description: 'Name of the pool.', required: true})}
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<PoolContent> {
     const {args} = await this.parse(PoolShow)
     const pool = await this.unwrap((await this.use(PoolService)).show(args.pool))

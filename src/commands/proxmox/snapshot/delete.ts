@@ -32,6 +32,8 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     }),
   }
 
+  protected override readonly filteredList = 'guests'
+
   async run(): Promise<SnapshotDeleteOutput> {
     const {argv, flags} = await this.parse(SnapshotDelete)
     const words = argv as string[]

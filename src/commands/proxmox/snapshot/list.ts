@@ -25,6 +25,8 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = {...selectorFlags, ...nodeFilterFlag}
 
+  protected override readonly queryKind = 'list'
+
   override async run(): Promise<SnapshotRow[]> {
     const {argv, flags} = await this.parse(SnapshotList)
     const guests = await this.use(GuestService)

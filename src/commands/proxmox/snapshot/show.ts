@@ -24,6 +24,8 @@ export default class SnapshotShow extends BaseCommand<SnapshotShowOutput> {
     snapshot: Args.string({description: 'Name of the snapshot.', required: true}),
   }
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<SnapshotShowOutput> {
     const {args} = await this.parse(SnapshotShow)
     const guests = await this.use(GuestService)

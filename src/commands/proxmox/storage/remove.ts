@@ -26,6 +26,8 @@ Unless you pass --force, the command refuses to remove a storage that is in use.
     parallel: parallelFlags.parallel,
   }
 
+  protected override readonly filteredList = 'storages'
+
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(StorageRemove)
     const {storage} = args

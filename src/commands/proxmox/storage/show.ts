@@ -17,6 +17,8 @@ export default class StorageShow extends BaseCommand<StorageReport> {
   static override args = {storage: Args.string({description: 'Name of the storage.', required: true})}
   static override flags = {parallel: parallelFlags.parallel}
 
+  protected override readonly queryKind = 'details'
+
   override async run(): Promise<StorageReport> {
     const {args, flags} = await this.parse(StorageShow)
     const storages = await this.use(StorageService)

@@ -9,6 +9,8 @@ export default class TaskShow extends BaseCommand<TaskSummary> {
   static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
   static override examples = ['<%= config.bin %> <%= command.id %> "$UPID"']
 
+  protected override readonly queryKind = 'details'
+
   async run(): Promise<TaskSummary> {
     const {args} = await this.parse(TaskShow)
     const tasks = await this.use(TaskService)

@@ -13,6 +13,8 @@ export default class TemplateDelete extends FileDeleteCommand {
     '<%= config.bin %> <%= command.id %> nas:vztmpl/web.tar.zst --yes',
   ]
 
+  protected readonly content = 'vztmpl'
+
   protected override async explain(failed: Failure, name: string): Promise<Failure> {
     if (failed.kind !== 'not-found') return failed
     const cluster = await this.use(ClusterService)

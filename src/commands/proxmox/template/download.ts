@@ -22,6 +22,8 @@ ${FileDownloadCommand.description}`
     '<%= config.bin %> <%= command.id %> https://mirror.lab.example/web.tar.zst --checksum "sha256:$SHA256"',
   ]
 
+  protected readonly content = 'vztmpl'
+
   protected override async plan(service: FileDownloadService, source: string, flags: DownloadFlags) {
     if (/^https?:/i.test(source)) return super.plan(service, source, flags)
     if (flags.name !== undefined || flags.checksum !== undefined || flags['checksum-file'] !== undefined) {

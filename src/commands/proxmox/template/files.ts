@@ -9,4 +9,6 @@ ${FileListCommand.description}`
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --node pve1 --json',
   ]
+
+  protected readonly content = 'vztmpl'
 }

@@ -9,4 +9,6 @@ export default class TemplateUpload extends FileUploadCommand {
       description: 'Upload from stdin',
     },
   ]
+
+  protected readonly content = 'vztmpl'
 }

@@ -7,4 +7,6 @@ export default class VmReboot extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev --yes',
   ]
   static override flags = restartFlags
+
+  protected readonly verb = 'reboot'
 }

@@ -4,4 +4,6 @@ export default class VmReset extends GuestPowerCommand {
   static override summary = 'Hard-reset VMs, like pressing the reset button.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
   static override flags = restartFlags
+
+  protected readonly verb = 'reset'
 }

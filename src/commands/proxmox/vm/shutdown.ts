@@ -8,4 +8,6 @@ export default class VmShutdown extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev --parallel 8 --yes',
   ]
   static override flags = shutdownFlags
+
+  protected readonly verb = 'shutdown'
 }

@@ -9,4 +9,6 @@ export default class VmStart extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> web --wait-for agent --wait-for tcp:22',
   ]
   static override flags = startFlags
+
+  protected readonly verb = 'start'
 }

@@ -7,4 +7,6 @@ export default class VmStop extends GuestPowerCommand {
     '<%= config.bin %> <%= command.id %> -l tag=dev,status=running --yes',
   ]
   static override flags = powerFlags
+
+  protected readonly verb = 'stop'
 }

@@ -11,4 +11,6 @@ export default class VmSuspend extends GuestPowerCommand {
   ]
 
   static override flags = vmSuspendFlags
+
+  protected readonly verb = 'suspend'
 }

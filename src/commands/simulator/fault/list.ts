@@ -22,6 +22,8 @@ export default class SimulatorFaultList extends SimulatorCommand<FaultRow[]> {
   static override flags = simulatorFlags
   static override summary = 'List injected faults.'
 
+  protected override readonly queryKind = 'list'
+
   override async run(): Promise<FaultRow[]> {
     const {flags} = await this.parse(SimulatorFaultList)
     const faults = await this.unwrap(faultsOfInstance(this.stateDir, flags.name, {action: 'fault-list'}))

@@ -13,4 +13,6 @@ The DISK argument accepts these options: backup=no, ro, quota, acl, replicate=no
   ]
   static override args = newDiskArgs
   static override flags = {...containerPlaceFlags, ...overcommitWarningFlag}
+
+  protected readonly action = 'add'
 }

@@ -11,4 +11,6 @@ export default class LxcDiskAttach extends GuestDiskPlaceCommand {
   ]
   static override args = attachedDiskArgs
   static override flags = containerPlaceFlags
+
+  protected readonly action = 'attach'
 }

@@ -10,4 +10,6 @@ export default class LxcTagAdd extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> -l pool=lab backup',
     '<%= config.bin %> <%= command.id %> --all owned-by-ops --dry-run',
   ]
+
+  protected readonly action = 'add'
 }

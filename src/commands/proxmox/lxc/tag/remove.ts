@@ -9,4 +9,6 @@ export default class LxcTagRemove extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> dns old',
     '<%= config.bin %> <%= command.id %> -l tag=old old',
   ]
+
+  protected readonly action = 'remove'
 }

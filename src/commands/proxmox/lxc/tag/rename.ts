@@ -12,4 +12,6 @@ export default class LxcTagRename extends GuestTagCommand {
   ]
   static override usage = '<%= command.id %> OLD NEW [-l key=value...] [-n] [--parallel N]'
   static override args = tagRenameArgs
+
+  protected readonly action = 'rename'
 }

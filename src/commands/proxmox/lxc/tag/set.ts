@@ -10,4 +10,6 @@ export default class LxcTagSet extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> dns --none',
   ]
   static override flags = tagSetFlags
+
+  protected readonly action = 'set'
 }

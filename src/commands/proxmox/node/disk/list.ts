@@ -24,6 +24,8 @@ export default class NodeDiskList extends BaseCommand<PhysicalDisk[]> {
   static override args = {node: Args.string({description: 'Node names. Default: all nodes.'})}
   static override flags = {parallel: parallelFlags.parallel}
 
+  protected override readonly queryKind = 'list'
+
   override async run(): Promise<PhysicalDisk[]> {
     const {argv, flags} = await this.parse(NodeDiskList)
     const disks = await this.use(PhysicalDiskService)

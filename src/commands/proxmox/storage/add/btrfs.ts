@@ -30,4 +30,6 @@ export default class StorageAddBtrfs extends StorageAddCommand {
     ...formatFlag,
     ...backupFlags,
   }
+
+  protected readonly type = 'btrfs'
 }

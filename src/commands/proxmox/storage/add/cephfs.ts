@@ -25,4 +25,6 @@ export default class StorageAddCephfs extends StorageAddCommand {
     ...folderFlags,
     ...backupFlags,
   }
+
+  protected readonly type = 'cephfs'
 }

@@ -45,6 +45,8 @@ export default class StorageAddCifs extends StorageAddCommand {
     ...backupFlags,
   }
 
+  protected readonly type = 'cifs'
+
   protected override passwordQuestion({username}: StorageValues): string | undefined {
     return username === undefined ? undefined : `Password of ${String(username)}`
   }

@@ -28,4 +28,6 @@ The storage directory is created if it does not exist, unless you set --is-mount
     ...chainFlag,
     ...backupFlags,
   }
+
+  protected readonly type = 'dir'
 }

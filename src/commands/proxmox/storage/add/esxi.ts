@@ -32,6 +32,8 @@ The nodes verify the certificate of the ESXi host against their system trust sto
     ...passwordFlags,
   }
 
+  protected readonly type = 'esxi'
+
   protected override passwordQuestion({server, username}: StorageValues): string {
     return `Password of ${String(username)} on ${String(server)}`
   }

@@ -21,4 +21,6 @@ export default class StorageAddIscsi extends StorageAddCommand {
     target: Flags.string({description: 'Name (IQN) of the iSCSI target.', helpValue: 'IQN', required: true}),
     ...addFlags('iscsi'),
   }
+
+  protected readonly type = 'iscsi'
 }

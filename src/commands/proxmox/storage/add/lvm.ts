@@ -33,4 +33,6 @@ Pass --shared if several nodes can access the volume group, for example over iSC
     ...sharedFlag,
     ...chainFlag,
   }
+
+  protected readonly type = 'lvm'
 }

@@ -17,4 +17,6 @@ export default class StorageAddLvmthin extends StorageAddCommand {
     thinpool: Flags.string({description: 'Name of the thin pool.', helpValue: 'NAME', required: true}),
     ...addFlags('lvmthin'),
   }
+
+  protected readonly type = 'lvmthin'
 }

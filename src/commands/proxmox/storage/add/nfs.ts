@@ -21,4 +21,6 @@ export default class StorageAddNfs extends StorageAddCommand {
     ...chainFlag,
     ...backupFlags,
   }
+
+  protected readonly type = 'nfs'
 }

@@ -50,6 +50,8 @@ The nodes verify the backup server by its certificate fingerprint. If you omit -
     ...backupFlags,
   }
 
+  protected readonly type = 'pbs'
+
   protected override passwordQuestion({username}: StorageValues): string | undefined {
     return `Password of ${String(username ?? 'root@pam')}`
   }

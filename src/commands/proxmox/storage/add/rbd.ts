@@ -22,4 +22,6 @@ export default class StorageAddRbd extends StorageAddCommand {
     ...addFlags('rbd'),
     ...keyringFlag,
   }
+
+  protected readonly type = 'rbd'
 }

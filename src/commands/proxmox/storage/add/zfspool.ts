@@ -19,4 +19,6 @@ export default class StorageAddZfspool extends StorageAddCommand {
     mountpoint: textFlag('Mount point of the ZFS pool. Default: /POOL.', 'PATH'),
     ...addFlags('zfspool'),
   }
+
+  protected readonly type = 'zfspool'
 }

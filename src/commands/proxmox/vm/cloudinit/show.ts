@@ -16,6 +16,8 @@ export default class VmCloudinitShow extends BaseCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = listFlags
 
+  protected override readonly queryKind = 'details'
+
   override async run() {
     const {args} = await this.parse(VmCloudinitShow)
     const guests = await this.use(GuestService)

@@ -13,4 +13,6 @@ The DISK argument accepts these options: ssd, discard, iothread, cache=MODE, bac
   ]
   static override args = newDiskArgs
   static override flags = {...vmPlaceFlags, ...overcommitWarningFlag}
+
+  protected readonly action = 'add'
 }

@@ -11,4 +11,6 @@ export default class VmDiskAttach extends GuestDiskPlaceCommand {
   ]
   static override args = attachedDiskArgs
   static override flags = vmPlaceFlags
+
+  protected readonly action = 'attach'
 }

@@ -16,4 +16,6 @@ Cloud images and OVAs must be on a storage with the "import" content type, which
     disk: Args.string({description: 'Volume ID to copy, followed by any options for the new disk.', required: true}),
   }
   static override flags = diskImportFlags
+
+  protected readonly action = 'import'
 }

@@ -9,4 +9,6 @@ export default class VmTagAdd extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> -l pool=lab backup',
     '<%= config.bin %> <%= command.id %> --all owned-by-ops --dry-run',
   ]
+
+  protected readonly action = 'add'
 }

@@ -8,4 +8,6 @@ export default class VmTagRemove extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> web old',
     '<%= config.bin %> <%= command.id %> -l tag=old old',
   ]
+
+  protected readonly action = 'remove'
 }

@@ -11,4 +11,6 @@ export default class VmTagRename extends GuestTagCommand {
   ]
   static override usage = '<%= command.id %> OLD NEW [-l key=value...] [-n] [--parallel N]'
   static override args = tagRenameArgs
+
+  protected readonly action = 'rename'
 }

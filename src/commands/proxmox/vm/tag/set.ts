@@ -9,4 +9,6 @@ export default class VmTagSet extends GuestTagCommand {
     '<%= config.bin %> <%= command.id %> web --none',
   ]
   static override flags = tagSetFlags
+
+  protected readonly action = 'set'
 }

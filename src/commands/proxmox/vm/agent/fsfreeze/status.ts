@@ -9,6 +9,8 @@ export default class VmAgentFsfreezeStatus extends VmAgentCommand {
     '<%= config.bin %> <%= command.id %> db --jq .frozen',
   ]
 
+  protected override readonly queryKind = 'details'
+
   protected async notify(agent: AgentService, vm: Guest): Promise<object> {
     const frozen = await this.unwrap(agent.isFrozen(vm))
     return this.present({...this.about(vm), frozen}, {text: frozen ? 'frozen' : 'thawed'})

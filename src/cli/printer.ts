@@ -1,0 +1,112 @@
+import type {Command} from '@oclif/core'
+import type {Result} from 'neverthrow'
+import {defined} from '../domain/defined.js'
+import type {Failure} from '../domain/failure.js'
+import type {Output} from './all-contexts/merge.js'
+import type {CommandParser} from './command-parser.js'
+import type {GlobalFlags} from './global-flags.js'
+import {wantsErrorDocument, type OutputFormat, type View} from './output/format.js'
+import type {Hints} from './output/hints.js'
+import {render, type RenderOptions} from './output/render.js'
+import {reportLine} from './output/report.js'
+import {printableLines} from './output/text-width.js'
+import {terminalWidth} from './output/wrap.js'
+import {isOutputMerged, wantsColor, type Runtime} from './process/runtime.js'
+import type {Session} from './session.js'
+import type {Progress} from './terminal/progress.js'
+
+/** The members of `BaseCommand` that this file uses. Importing the class would create a cycle. */
+interface Host {
+  readonly argv: string[]
+  readonly format: OutputFormat
+  readonly globals: GlobalFlags
+  readonly hints: Hints
+  readonly progress: Progress
+  readonly runtime: Runtime
+  readonly signal: AbortSignal
+  unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
+  note(text: string): void
+  printError(failed: Failure, withDocument?: boolean): Promise<void>
+}
+
+/** Collects what a command prints when it ends, and prints it in the requested format. */
+export class Printer {
+  view: View<unknown> = {}
+  exitCode = 0
+  /** Failures that the result describes, such as those of single targets. */
+  resultErrors: readonly Failure[] = []
+  /** Warnings from tasks that succeeded. */
+  readonly warnings: string[] = []
+
+  constructor(
+    private readonly command: Host,
+    private readonly definition: typeof Command,
+    private readonly parser: CommandParser,
+    private readonly session: Session,
+  ) {}
+
+  async printResult(result: object): Promise<void> {
+    if (this.parser.flags) this.command.progress.stop()
+    await this.#printWarnings()
+    if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime)))
+      for (const failed of this.resultErrors) await this.command.printError(failed)
+    const {stdout} = this.command.runtime
+    const {value, view} = this.outputOf(result)
+    const output = await this.command.unwrap(render(value, view, this.renderOptions()))
+    if (output !== '') stdout.write(output)
+    const rows = (this.view.rows ?? result) as unknown
+    if (this.command.format === 'table' && this.view.empty !== undefined && Array.isArray(rows) && rows.length === 0) {
+      this.command.note(this.view.empty)
+    }
+  }
+
+  outputOf(result: object): Output {
+    const value = this.command.hints.inFields(result)
+    const {rows} = this.view
+    const shownRows = rows === (result as unknown) ? (value as unknown[]) : this.command.hints.inFields(rows)
+    return {value, view: {...this.view, ...defined({rows: shownRows})}, exitCode: this.exitCode}
+  }
+
+  renderOptions(): RenderOptions {
+    const {stdout} = this.command.runtime
+    return {
+      format: this.command.format,
+      header: !(this.parser.flags?.['no-header'] ?? false),
+      signal: this.command.signal,
+      ...(this.parser.flags?.jq === undefined ? {} : {jq: this.parser.flags.jq}),
+      ...(this.parser.flags?.columns === undefined ? {} : {columns: this.parser.flags.columns}),
+      ...(this.parser.flags?.sort === undefined ? {} : {sort: this.parser.flags.sort}),
+      ...defined({terminalWidth: terminalWidth(stdout)}),
+      ...(this.parser.jsonFields !== undefined && {fields: this.parser.jsonFields, command: this.definition}),
+      wide: this.parser.flags?.wide === true || this.parser.flags?.output === 'wide',
+      colored: wantsColor(stdout, this.command.runtime.env),
+    }
+  }
+
+  async #printWarnings(): Promise<void> {
+    for (const text of this.warnings.splice(0)) await this.warnVerbatim(text)
+  }
+
+  async warnVerbatim(text: string): Promise<void> {
+    if (this.session.part !== undefined) return this.session.part.warn(text)
+    if (!this.command.globals.quiet) await reportLine('warning', text, this.command.runtime)
+  }
+
+  /** Prints the failure that ends the command, and with `--debug` the stack of its error. */
+  async printFailure(failed: Failure, error: Error): Promise<void> {
+    if (this.parser.flags) this.command.progress.stop()
+    await this.#printWarnings()
+    if (this.parser.flags?.debug ?? this.command.argv.includes('--debug')) this.#trace(error)
+    const withDocument = this.parser.flags
+      ? this.command.format === 'json' && this.parser.flags.jq === undefined
+      : wantsErrorDocument(this.command.argv, this.command.runtime.env)
+    await this.command.printError(failed, withDocument)
+  }
+
+  #trace(error: unknown): void {
+    if (!(error instanceof Error)) return
+    const {cause} = error
+    const causes = cause instanceof Error ? `\ncaused by: ${cause.stack ?? cause.message}` : ''
+    this.command.runtime.stderr.write(`${printableLines(`${error.stack ?? error.message}${causes}`)}\n`)
+  }
+}

@@ -339,11 +339,11 @@ describe('commands from other tools', () => {
     })
   }
 
-  for (const typed of ['vlan list', 'docker list', 'wiki create', 'backup download db'])
+  for (const typed of ['vlan list', 'docker list', 'wiki create', 'snapshot download db'])
     it(`suggests nothing that means something else for ${typed}`, async () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
-      expect(stderr).to.match(/^hint: homelab (proxmox backup )?--help lists the commands$/m)
+      expect(stderr).to.match(/^hint: homelab (proxmox snapshot )?--help lists the commands$/m)
     })
 })
 

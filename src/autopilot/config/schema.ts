@@ -641,7 +641,7 @@ const common = {
   monitoring: optional(monitoring, 'Settings that apply to all health checks.'),
   heartbeat: optional(
     webAddress,
-    'URL that the autopilot requests after each round of health checks, so that an external monitor notices when it stops. While a service is down, `/fail` is appended to alert the monitor.',
+    'URL that the autopilot requests after each round of health checks, so that an external monitor notices when the autopilot stops. While a service is down, `/fail` is appended to alert the monitor.',
   ),
   dashboard: optional(dashboard, 'Settings for the dashboard.'),
   deploy: optional(

@@ -88,7 +88,7 @@ export default class AutopilotInit extends AutopilotCommand {
   static override description = [
     'In a terminal, a setup wizard asks about guests, folders, alerts, updates, copies and encryption. It checks each destination, and shows a summary before it saves. It then makes a first backup, starts the autopilot as a service, and offers the recovery kit. Without a terminal, those steps need --start. The exit code is 9 if one of them fails.',
     'By default, the autopilot backs up every VM and container except templates, including guests that you create later. Without Proxmox VE, the wizard asks only about folders; in a script, use --root with --folder or --host.',
-    'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the ones that the job makes. Guests that it excludes are only monitored.',
+    'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the ones that the job makes. Guests that a job excludes are only monitored.',
     'Backups of files go to a restic repository, which stores only changes. If restic is missing, the wizard offers to install it. Without it, the autopilot writes one full archive per backup.',
     'If a config file is already in use, also in /etc/homelab-autopilot or in an approved project, the command adds newly found services to it and comments out deleted guests. Your own settings and comments are kept. To start over, for example with a different cluster, use --replace. If the cluster has no storage for proxmox_backup_server or direct_storage in the config file, the command offers to add one. With --yes or without a terminal, it only prints the command that does so.',
   ].join('\n\n')

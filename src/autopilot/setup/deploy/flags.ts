@@ -18,7 +18,7 @@ export const deployFlags = {
   ),
   adopt: Flags.integer({
     description:
-      'Trust the existing container with this VMID to run the autopilot. Needed once after you restore it from a backup.',
+      'Trust the existing container with this VMID to run the autopilot. Needed once after you restore the container from a backup.',
     helpValue: 'VMID',
   }),
   tls: Flags.boolean({

@@ -9,7 +9,7 @@ export default class VmCreate extends GuestCreateCommand {
   static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
   static override description = `Choose one source for the VM: a TEMPLATE to clone, --iso for an installer, --image for a cloud image, or --empty for a blank disk. By default, the VM gets a free VMID and is placed on the node with the most free memory.
 
-If no template has the name, but "template catalog" has an image that does, the template is built first.
+If no template has the name, but "template catalog" has an image with that name, the template is built first.
 
 A clone keeps the template's settings unless you override them, and --disk adds to its disks. The first --net changes net0, the second changes or adds net1, and so on.
 

@@ -7,12 +7,12 @@ import type {GuestCreateInput} from '../../../cli/create/read.js'
 import {previewText} from '../../../cli/create/created-text.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {Guest} from '../../../domain/guest.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {CONTAINERS} from '../../../services/create/container.js'
 import {planGuests} from '../../../services/create/create.js'
-import {ExistingGuests, expectedBy} from '../../../services/create/existing.js'
+import {ExistingGuests, expectedBy, type ExistingGuest} from '../../../services/create/existing.js'
 import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
 import {creationNote, expectContainer, markContainer} from './identity.js'
@@ -64,7 +64,7 @@ export function planContainer(
       const expected = {...expectedBy(CONTAINERS, order!.request), settings: undefined}
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({
-        text: start === undefined ? '' : previewText(start.preview),
+        text: start === undefined ? '' : existingStep(start.preview),
         apply: (apply) => markContainer(pve, name, existing, apply).andThen(() => start?.apply(apply) ?? okAsync()),
       })
     }
@@ -78,6 +78,13 @@ export function planContainer(
           .andThen(({vmid}) => markContainer(pve, name, {vmid}, apply)),
     })
   })
+}
+
+/** The plan is also printed when the deployment goes ahead, so it must not say "would" as `previewText` does. */
+function existingStep(container: ExistingGuest): string {
+  const label = `${guestLabel(container)} on ${container.node}`
+  if (container.resumed === true) return `finish creating ${label}`
+  return container.changed ? `start ${label}` : `${label} already exists`
 }
 
 /**

@@ -27,7 +27,7 @@ export function configurationPage() {
     '# Client configuration',
     'The file `config.yaml` stores your clusters, your logins and the defaults for new guests. Run `homelab config path` to find it.',
     codeBlock('yaml', EXAMPLE),
-    'A project file named `.homelab.yaml` or `homelab.yaml` accepts the same keys as `config.yaml`. homelab ignores its contexts and images until you run `homelab config trust`.',
+    'A project file named `.homelab.yaml` or `homelab.yaml` accepts the same keys as `config.yaml`. Contexts and images in a project file are ignored until you run `homelab config trust`.',
     'Flags override [environment variables](environment.md), which override the project file, which overrides `config.yaml`.',
     'Relative file paths in a config file are resolved from the folder of that file. In the headings below, `<name>` stands for a name that you choose. Editors can validate `config.yaml` with [config.schema.json](../config.schema.json).',
     ...keySections(configurationJsonSchema(), 'Top-level keys'),

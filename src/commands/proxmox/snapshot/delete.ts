@@ -11,7 +11,7 @@ type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
 
 export default class SnapshotDelete extends BaseCommand<SnapshotDeleteOutput> {
   static override summary = 'Delete snapshots of VMs and containers.'
-  static override description = `Pass a guest, followed by the snapshots to delete. For several guests, select them with -l or --all and pass only the snapshot names. Guests without the snapshot are skipped.
+  static override description = `Pass a guest, followed by the snapshots to delete. For several guests, select them with -l or --all and pass only the snapshot names. Selected guests without the snapshot are skipped.
 
 If the storage fails to delete a snapshot, the guest may stay locked. Unlock it as the error message describes, then retry with --force.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT... [-l key=value...] [--all] [--force] [-y]'

@@ -37,11 +37,12 @@ export function heldWarning({backup, finding}: HeldBackup): string {
 }
 
 /** Describes what each of the two backups of a dilemma lacks. */
-export function dilemmaTexts(newer: Backup, {backup: older}: Offer): {newer: string; older: string} {
+export function dilemmaTexts(newer: Backup, {backup: older, tradeoff}: Offer): {newer: string; older: string} {
   const doubt = followsCriticalLoss(older) ? 'was itself made after a critical loss, and ' : ''
+  const otherProblem = tradeoff === undefined ? '' : `. It also has another problem: ${tradeoff}`
   return {
     newer: `${datedId(newer)} has the recent changes, but also this problem`,
-    older: `${datedId(older)} is from before this problem, but ${doubt}lacks all later changes`,
+    older: `${datedId(older)} is from before this problem, but ${doubt}lacks all later changes${otherProblem}`,
   }
 }
 

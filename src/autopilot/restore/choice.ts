@@ -21,6 +21,7 @@ import {
   lacksData,
   lossProblems,
   recordedProblems,
+  repairedProblem,
   solves,
   testProblems,
   type Problem,
@@ -43,6 +44,8 @@ export interface Choice {
 export interface Offer extends Choice {
   /** The finding that argues for the older backup. */
   readonly reason: string
+  /** Says which component the older backup lacks, although a newer one has it. */
+  readonly tradeoff?: string
   /** The default answer. Absent if there must be none. */
   readonly isAdvised?: boolean
 }
@@ -128,7 +131,8 @@ export function chooseForRestore(
 
 /**
  * Proposes the newest backup that has the requested path and no problem. An older backup replaces one with a problem
- * only if it has the affected data, and is a dilemma if it `needsChoice`. If no backup has the path, proposes `newest`.
+ * only if it has the affected data. It is a dilemma if it `needsChoice`, or has a problem that was repaired since. If no
+ * backup has the path, proposes `newest`.
  * @param backups ordered by destination, closest first
  * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
  */
@@ -143,7 +147,8 @@ export async function chooseAmong(
   const ended = damaged.length > 0 && find === undefined ? criticalNotices(newest) : []
   const losses = [...findings.filter((finding) => isMajorLoss(finding, backups)), ...ended]
 
-  let latest: Backup | undefined
+  /** The readable backups so far that have the path, newest first. */
+  const readable: Backup[] = []
   let automatic: Choice | undefined
   /** The problems of the best backup so far. */
   let unsolved: readonly Problem[] | undefined
@@ -159,19 +164,27 @@ export async function chooseAmong(
     const all = [...recorded, ...testProblems(backup, tests), ...lossProblems(backup, losses)]
     const problems = all.filter(({kind}) => kind !== 'exclusion')
     if (problems[0] !== undefined) reasons.set(backup, problems[0].message)
-    if (!problems.some(({kind}) => kind === 'unreadable')) latest ??= backup
+    if (!problems.some(({kind}) => kind === 'unreadable')) readable.push(backup)
     const solved = unsolved?.find((problem) => solves(backup, problems, problem))
     if (unsolved !== undefined && solved === undefined) continue
 
     const choice = {...describe(backup, all, path), ...defined({skipped: skippedText(reasons, backup)})}
-    dilemma = solved && needsChoice(backup, latest ?? backup) ? {...choice, reason: solved.message} : undefined
-    if (dilemma === undefined) automatic = choice
+    const tradeoff = repairedProblem(problems, readable)?.message
+    if (solved === undefined || (tradeoff === undefined && !needsChoice(backup, readable[0] ?? backup))) {
+      automatic = choice
+      dilemma = undefined
+    } else {
+      // The first reason is a problem of the automatic choice, which the user compares the offer with.
+      const offer: Offer = {...choice, reason: dilemma?.reason ?? solved.message, ...defined({tradeoff})}
+      if (dilemma === undefined || isFlawed(dilemma) || !isFlawed(offer)) dilemma = offer
+    }
+
     unsolved = problems
     if (unsolved.length === 0) break
   }
 
   const choice = automatic ?? {backup: newest, ...defined({skipped: skippedText(reasons, newest)})}
-  return {...choice, latest: latest ?? choice.backup, ...defined({dilemma})}
+  return {...choice, latest: readable[0] ?? choice.backup, ...defined({dilemma})}
 }
 
 /** True if only the user may decide to go back from the latest backup to an older one. */
@@ -184,11 +197,19 @@ export function followsCriticalLoss(backup: Backup): boolean {
   return criticalNotices(backup).length > 0
 }
 
-/** Offers a held backup in place of a proposed one. It is the default after a major loss, unless that `needsChoice`. */
+/** Offers a held backup in place of a proposed one. It is the default after a major loss, unless it is a dilemma. */
 export function heldOffer({backup, finding}: HeldBackup, {latest}: Pick<Proposal, 'latest'>): Offer {
-  const offer = {...describe(backup, recordedProblems(backup, [])), reason: findingText(finding)}
+  const problems = recordedProblems(backup, [])
+  const tradeoff = repairedProblem(problems, [latest])?.message
+  const offer = {...describe(backup, problems), reason: findingText(finding), ...defined({tradeoff})}
   const isMajor = isMajorLoss(finding, [backup])
-  return isMajor && needsChoice(backup, latest) ? offer : {...offer, isAdvised: isMajor}
+  const isDilemma = tradeoff !== undefined || needsChoice(backup, latest)
+  return isMajor && isDilemma ? offer : {...offer, isAdvised: isMajor}
+}
+
+/** True if an offered backup lacks more than the later changes. */
+function isFlawed({backup, tradeoff}: Offer): boolean {
+  return tradeoff !== undefined || followsCriticalLoss(backup)
 }
 
 function criticalNotices({findings = []}: Backup): StoredFinding[] {

@@ -104,6 +104,19 @@ export function solves({components, run, time}: Backup, own: readonly Problem[],
   return components.some(({leftOut, name}) => name === component.name && leftOut === undefined)
 }
 
+/**
+ * Returns the first problem of an older backup whose component is intact in one of the newer backups.
+ * @param own the problems of the older backup
+ */
+export function repairedProblem(own: readonly Problem[], newer: readonly Backup[]): Problem | undefined {
+  return own.find(({key, kind}) => kind === 'data' && newer.some((backup) => hasIntact(backup, key)))
+}
+
+function hasIntact(backup: Backup, component: string | undefined): boolean {
+  const isIncluded = backup.components?.some(({leftOut, name}) => name === component && leftOut === undefined)
+  return isIncluded === true && !recordedProblems(backup, []).some(({key}) => key === component)
+}
+
 function pathsOf(component: Component | undefined): readonly string[] {
   return component === undefined ? ['/'] : (component.paths ?? [component.name])
 }

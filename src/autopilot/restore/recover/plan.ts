@@ -282,7 +282,9 @@ function forPlan(backup: Backup): Backup {
 /** A recovery cannot wait for an answer, so it settles a dilemma itself. The service then counts as incomplete. */
 function unattendedChoice(found: FoundBackups): Choice {
   const {dilemma} = found
-  if (dilemma === undefined || followsCriticalLoss(dilemma.backup))
+  // Only the escape from a critical loss, such as an attack, is worth giving up a component that was repaired.
+  const undoesRepair = dilemma?.tradeoff !== undefined && !followsCriticalLoss(found.backup)
+  if (dilemma === undefined || undoesRepair || followsCriticalLoss(dilemma.backup))
     return {...found, ...defined({problem: problemWithLosses(found) ?? dilemma?.reason})}
   const age = counted(Math.round((found.latest.time - dilemma.backup.time) / DAY_MS), 'day')
   return {...dilemma, problem: `its backup is ${age} older than the newest one, which has a problem: ${dilemma.reason}`}

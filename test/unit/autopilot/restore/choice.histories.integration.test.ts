@@ -17,6 +17,7 @@ const EVENTS = ['ack', 'add', 'break', 'damage', 'delete', 'encrypt', 'fix', 'pu
 /** The pauses between backups, in hours. Those around three days test the limit. */
 const PAUSES = [24, 24, 24, 48, 72, 73, 240]
 const SERVICE = serviceNamed('app', {type: 'generic', paths: ['/srv', '/music']})
+const DUMP: FileEntry = {path: '/history/dump.sql', type: 'file', sizeBytes: 4000, modifiedAt: 0, sha256: 'dump'}
 
 /** Time passes, something happens, and then a backup is made. Damage hits that backup. */
 type Step = readonly [hours: number, event: (typeof EVENTS)[number]]
@@ -36,12 +37,23 @@ interface Outcome {
   readonly isIncomplete?: boolean
 }
 
+/** Histories in which one loss holds a backup that was made during another. Random rounds rarely find them. */
+const OVERLAPPING_LOSSES: Step[1][][] = [
+  ['wipe', 'break', 'repair'],
+  ['wipe', 'purge', 'repair', 'wipe'],
+]
+
 class ChoiceNeeded extends Error {}
 
 /** A service with two folders and a database in memory, which the real job backs up. */
 class Home extends JobLab {
   readonly made: Made[] = []
-  #files: FileEntry[] = [...this.#photos('/srv/old', 12), ...this.#photos('/srv/new', 30), ...this.#photos('/music', 2)]
+  #files: FileEntry[] = [
+    ...this.#photos('/srv/old', 12),
+    ...this.#photos('/srv/new', 30),
+    ...this.#photos('/music', 2),
+    DUMP,
+  ]
   /** The files from before a critical loss that is neither repaired nor acknowledged. */
   #intact: FileEntry[] | undefined
   #rows = 1_000_000
@@ -54,6 +66,8 @@ class Home extends JobLab {
       planRestore: (request: RestoreRequest) => okAsync(this.#plan(request)),
     })
     await this.live([0, 'fix'])
+    // A lasting problem would make every recovery incomplete, which exempts it from the limit of three days.
+    expect(this.findings()).to.eql([])
   }
 
   async live([hours, event]: Step): Promise<void> {
@@ -65,7 +79,7 @@ class Home extends JobLab {
       components: [
         {name: '/srv'},
         {name: '/music', ...(this.#isBroken && {problem: 'no disk is mounted'})},
-        {name: 'history', database},
+        {name: 'history', paths: ['/history'], database},
       ],
     })
     expect((await this.backUp()).outcomes).to.eql(['ok'])
@@ -184,10 +198,17 @@ describe('restores without a choice by the user, after random losses, problems a
         if (rewind > 0) expect(used!.isTainted, `${way} goes back to a backup after a critical loss`).to.equal(false)
       }
     })
-    await fc.assert(
-      property,
-      scaled<{numRuns: number; seed?: number}>({small: {numRuns: 80, seed: 1}, full: {numRuns: 1000}}),
-    )
+    const size = scaled<{numRuns: number; seed?: number}>({small: {numRuns: 80, seed: 1}, full: {numRuns: 1000}})
+    const examples = OVERLAPPING_LOSSES.map((events): [[number, Step[1]][]] => [events.map((event) => [24, event])])
+    await fc.assert(property, {...size, examples})
     expect([...seen]).to.have.members(Object.keys(WAYS).flatMap((way) => [`${way}: dilemma`, `${way}: step back`]))
   }).timeout(600_000)
+
+  it('if a folder was unmounted before an attack, restore asks, and recover avoids the encrypted files', async () => {
+    const home = new Home(await memoryDatabase())
+    await home.begin()
+    for (const event of ['break', 'add', 'add', 'encrypt', 'fix'] as const) await home.live([24, event])
+    expect(await WAYS['restore --in-place']!(home)).to.eql({})
+    expect(await recover(home)).to.eql({backup: home.made[3]!.id, isIncomplete: true})
+  })
 })

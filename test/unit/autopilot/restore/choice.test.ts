@@ -6,7 +6,7 @@ import {
   type FindingCode,
   type FindingRecord,
 } from '../../../../src/autopilot/core/state/catalog-records.js'
-import {chooseAmong} from '../../../../src/autopilot/restore/choice.js'
+import {chooseAmong, heldOffer} from '../../../../src/autopilot/restore/choice.js'
 import {DAY_MS} from '../../../../src/domain/time/duration.js'
 
 const PHOTOS: Component = {name: '/photos', files: 9}
@@ -83,6 +83,50 @@ describe('the choice of a backup to restore', () => {
   it('a lasting problem of one folder does not hide the held backup of another', async () => {
     const wiped = backup(3, [PHOTOS, UNMOUNTED], finding('component-empty', '/photos since run2', 'problem', 2))
     expect(await choose([wiped, unmounted(2), unmounted(1)])).to.include({id: 'day2', isIncomplete: true})
+  })
+
+  describe('if the last backup with one folder lacks another that was repaired since', () => {
+    const wiped = backup(2, [PHOTOS, MUSIC], finding('component-empty', '/photos since run1', 'problem', 1))
+
+    it('the user chooses, and is told what each backup lacks', async () => {
+      const newest = unmounted(3)
+      const {backup: chosen, dilemma} = await chooseAmong([newest, wiped], newest)
+      expect([chosen.id, dilemma?.backup.id]).to.eql(['day3', 'day2'])
+      expect(dilemma).to.include({reason: '/music: no disk is mounted', tradeoff: 'component-empty'})
+    })
+
+    it('a recent backup with both folders needs no choice', async () => {
+      expect(await choose([unmounted(3), wiped, good]))
+        .to.include({id: 'day1'})
+        .and.not.have.property('dilemma')
+    })
+
+    it('a distant backup with both folders is offered for the problem of the newest', async () => {
+      const newest = unmounted(5)
+      const {backup: chosen, dilemma} = await chooseAmong([newest, wiped, good], newest)
+      expect([chosen.id, dilemma?.backup.id, dilemma?.reason]).to.eql(['day5', 'day1', '/music: no disk is mounted'])
+    })
+
+    it('an older loss leads past an intact backup only by choice', async () => {
+      const [purge] = finding('rows-lost', '/music', 'notice', 2).findings!
+      const wipedAgain = backup(4, [PHOTOS, MUSIC], finding('component-empty', '/photos since run3', 'problem', 3))
+      const intact = backup(3, [PHOTOS, MUSIC])
+      expect(await choose([wipedAgain, intact, wiped], undefined, [purge!])).to.include({id: 'day3', dilemma: 'day2'})
+
+      const muchLater = {...wipedAgain, id: 'day9', time: 9 * DAY_MS}
+      expect(await choose([muchLater, intact, wiped], undefined, [purge!])).to.include({id: 'day9', dilemma: 'day3'})
+    })
+
+    it('the question about the held backup of a major loss has no default', () => {
+      const purge = fromRecord(finding('rows-lost', '/music', 'notice', 2).findings![0]!)
+      const latest = backup(3, [PHOTOS, MUSIC])
+      expect(heldOffer({backup: good, finding: purge}, {latest})).to.include({isAdvised: true})
+      expect(heldOffer({backup: wiped, finding: purge}, {latest})).not.to.have.property('isAdvised')
+    })
+
+    it('a restore of only the first folder needs no choice', async () => {
+      expect(await choose([unmounted(3), wiped], () => '/music')).to.include({id: 'day2'})
+    })
   })
 
   it('a notice or an excluded disk does not select an older backup', async () => {

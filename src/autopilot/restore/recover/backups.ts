@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
@@ -15,6 +16,7 @@ import {isDataLoss} from '../../backup/catalog/findings.js'
 import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
 import {chooseAmong, type HeldBackup, type Proposal} from '../choice.js'
+import {lossProblems} from '../problems.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf, type BackupTarget} from '../../core/settings/target.js'
 import {startRisk} from './stored-guests.js'
@@ -117,7 +119,13 @@ export function findBackups(
         return backup !== undefined && !unsigned.has(backup) && isNewer(chosen, backup) ? {finding, backup} : []
       }),
     )
-    return ok({...choice, held: held.sort((a, b) => a.backup.time - b.backup.time)})
+    // Without its held backup, a critical loss would neither be avoided nor reported.
+    const withoutHeld = findingsAt(chosen).filter(
+      ({id, isCritical}) => isCritical && !held.some(({finding}) => finding.id === id),
+    )
+    const [loss] = lossProblems(chosen, withoutHeld)
+    const problem = loss === undefined ? choice.problem : madeAfterLoss(chosen, loss.message)
+    return ok({...choice, ...defined({problem}), held: held.sort((a, b) => a.backup.time - b.backup.time)})
   }
   return new ResultAsync(find())
 }
@@ -125,7 +133,11 @@ export function findBackups(
 /** Returns what is wrong with a chosen backup, including a loss of data that an open notice reports. */
 export function problemWithLosses({backup, held, problem}: FoundBackups): string | undefined {
   const loss = held.find(({finding}) => isDataLoss({kind: finding.code}))
-  return problem ?? (loss && `backup ${shortBackupId(backup.id)} was made after a loss: ${loss.finding.message}`)
+  return problem ?? (loss && madeAfterLoss(backup, loss.finding.message))
+}
+
+function madeAfterLoss({id}: Backup, loss: string): string {
+  return `backup ${shortBackupId(id)} was made after a loss: ${loss}`
 }
 
 export function hasSigningKey({installation}: Autopilot): boolean {

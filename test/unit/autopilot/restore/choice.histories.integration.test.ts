@@ -211,4 +211,13 @@ describe('restores without a choice by the user, after random losses, problems a
     expect(await WAYS['restore --in-place']!(home)).to.eql({})
     expect(await recover(home)).to.eql({backup: home.made[3]!.id, isIncomplete: true})
   })
+
+  it('recover is incomplete if no backup from before an attack is readable', async () => {
+    const home = new Home(await memoryDatabase())
+    await home.begin()
+    await home.live([24, 'encrypt'])
+    home.primary.of('app')[0]!.damage = {message: 'it is truncated'}
+    await home.loseState()
+    expect(await recover(home)).to.eql({backup: home.made[1]!.id, isIncomplete: true})
+  })
 })

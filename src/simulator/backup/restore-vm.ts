@@ -26,6 +26,7 @@ import {defaultFormat, findVolume, formatDiskSize, freeVolume, storageOnNode, va
 import {checkReadable, damageLine} from './damage.js'
 import {localTime} from './local-time.js'
 import {checkIdentity, withRestoredIdentity} from '../guest/identity.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -154,7 +155,7 @@ async function restore(
   // The saved devices are only checked in the task, so a refusal leaves the empty VM that reserved the VMID.
   checkSavedDevices(call, {...contents.config, ...overrides})
   checkBridgeAccess(call, {...contents.config, ...overrides})
-  const volumes = await restoreDisks(call, task, {archive, path, contents, old})
+  const {volumes, writer} = await restoreDisks(call, task, {archive, path, contents, old})
   const restored = withRestoredIdentity(call, old.config, restoredConfig(call, contents, volumes, overrides))
   const kept = keptVolumes(call, old, contents)
   task.log('rescan volumes...')
@@ -167,7 +168,7 @@ async function restore(
   if (contents.firewall) world.store.of('firewall').put(`qemu/${vmid}`, contents.firewall)
   const pool = call.text('pool')
   if (pool !== undefined) moveToPool(world, pool, vmid)
-  if (call.flag('live-restore')) await fillWhileRunning(call, task, archive, contents)
+  if (call.flag('live-restore')) await fillWhileRunning(call, writer, archive, contents)
 
   if (Number(restored['template'] ?? 0) === 1) task.log('Convert to template.')
 }
@@ -209,7 +210,7 @@ async function restoreDisks(
   call: Call,
   task: Task,
   {archive, path, contents, old}: Source,
-): Promise<ReadonlyMap<string, VolumeRecord>> {
+): Promise<{volumes: ReadonlyMap<string, VolumeRecord>; writer: Task}> {
   const {world, node} = call
   const command = extractCommand(path, world.tasks.get(task.upid)?.pid ?? 0)
   task.log(`restore vma archive: ${command.replace(/^set -o pipefail && /, '')}`)
@@ -239,23 +240,24 @@ async function restoreDisks(
     // A backup has no data of the cloud-init drive, so the restore allocates a new one.
     for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive)))
       made.set(key, makeDisk(call, contents, key, {size: 4 * MIB, used: 0}))
-    if (call.flag('live-restore')) return made
+    const writer = writingTo(world, task, [...made.values()], fillSeconds(call, archive, contents))
+    if (call.flag('live-restore')) return {volumes: made, writer}
     const damage = damageLine(archive)
     if (damage !== undefined) {
       task.log(damage.replace('/*stdin*\\', path))
       const isVma = archive.format.startsWith('vma')
       if (archive.format.startsWith('vma.')) task.log('vma: restore failed - short vma extent (718848 < 3781120)')
-      for (const volume of made.values()) freeVolume(world, volumeKey(volume))
       die(`exit code ${isVma ? 133 : 1}`)
     }
 
-    await fill(call, task, archive, contents)
+    await fill(call, writer, archive, contents)
+    return {volumes: made, writer}
   } catch (error) {
+    // `restore_destroy_volumes` in qemu-server runs after any error, also after a stop.
+    for (const volume of made.values()) freeVolume(world, volumeKey(volume))
     if (task.signal.aborted) throw error
     throw new PveError(500, `command '${command}' failed: ${errorText(error)}`)
   }
-
-  return made
 }
 
 function makeDisk(
@@ -283,14 +285,21 @@ function makeDisk(
   })
 }
 
-async function fill(call: Call, task: Task, {format}: VolumeRecord, {disks}: BackupContents): Promise<void> {
+function fillSeconds(call: Call, {format}: VolumeRecord, {disks}: BackupContents): number {
   const sizes = Object.values(disks)
   const total = sizes.reduce((sum, {size}) => sum + size, 0)
   const data = sizes.reduce((sum, {used}) => sum + used, 0)
-  if (total === 0) return
   // `restore_proxmox_backup_archive` in qemu-server ignores the limit.
   const limit = format.startsWith('pbs-') ? 0 : (call.number('bwlimit') ?? 0) * 1024
-  const seconds = Math.max(data / DATA_SPEED + (total - data) / HOLE_SPEED, limit > 0 ? total / limit : 0)
+  return Math.max(data / DATA_SPEED + (total - data) / HOLE_SPEED, limit > 0 ? total / limit : 0)
+}
+
+async function fill(call: Call, task: Task, archive: VolumeRecord, contents: BackupContents): Promise<void> {
+  const sizes = Object.values(contents.disks)
+  const total = sizes.reduce((sum, {size}) => sum + size, 0)
+  const data = sizes.reduce((sum, {used}) => sum + used, 0)
+  if (total === 0) return
+  const seconds = fillSeconds(call, archive, contents)
   let lines = 0
   for (let percent = 1; percent <= 100; percent++) {
     await task.sleep(seconds / 100)

@@ -4,7 +4,8 @@ import {GIB} from '../../domain/units.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
 import {baseName, findVolume, renameVolume} from '../storage/volumes.js'
-import {fileBytes, newVolume} from './volumes.js'
+import {freeVolumes, fileBytes, newVolume} from './volumes.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
@@ -28,7 +29,14 @@ export async function copyVolume(
   const sizeBytes = original?.size ?? source.size ?? 0
   const dataBytes = original ? fileBytes(original) : 0
   const volume = newVolume(world, {...to, sizeBytes, dataBytes}, task.log)
-  await task.sleep(LEAST_SECONDS + (dataBytes / GIB) * SECONDS_PER_GIB)
+  const seconds = LEAST_SECONDS + (dataBytes / GIB) * SECONDS_PER_GIB
+  try {
+    await writingTo(world, task, [volume], seconds).sleep(seconds)
+  } catch (error) {
+    freeVolumes(world, [volume])
+    throw error
+  }
+
   for (const line of rsyncLog(source.volume, dataBytes)) task.log(line)
   return volume
 }

@@ -19,6 +19,7 @@ import {normalOption, optionsOf} from './options.js'
 import {startContainer} from './power.js'
 import {createVolumes, destroyVolumes, freeVolumes} from './volumes.js'
 import {checkIdentity, hasIdentities, withNewIdentity, withRestoredIdentity} from '../guest/identity.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
 import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
@@ -235,6 +236,9 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       recovered ? savedBytes(recovered, mounts, key) : key === 'rootfs' ? templateBytes(world, plan, node) : 0
     const created = createVolumes(world, {node, vmid}, mounts, task.log, sizes)
     ;({volumes} = created)
+    const bytes = volumes.reduce((sum, {used}) => sum + used, 0)
+    const seconds = UNPACK_SECONDS + (bytes / GIB) * SECONDS_PER_GIB
+    const writer = writingTo(world, task, volumes, seconds)
     const archive = findArchive(world, plan.archive, node)
     if (old && replaces) {
       await destroyVolumes(world, old, task)
@@ -247,8 +251,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
 
     const hasRoom = mountPoints(created.config).every(([key, {size = 0}]) => size === 0 || sizes(key) <= size)
     const config = finishConfig(call, task, plan, {archive, hasRoom}, recovered, created.config)
-    const bytes = volumes.reduce((sum, {used}) => sum + used, 0)
-    await task.sleep(UNPACK_SECONDS + (bytes / GIB) * SECONDS_PER_GIB)
+    await writer.sleep(seconds)
     checkWritable(world, 'lxc', node, vmid, task.upid)
     const system = recovered?.contents.behaviour?.system
     world.store.of('guests').put(vmid, {

@@ -3,9 +3,10 @@ import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {mountPoints} from '../lxc/mount-points.js'
 import {createdLogLines} from '../storage/volume-path.js'
-import {findVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
+import {findVolume, freeVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {isShared} from '../views/node-figures.js'
 import {cloneTrouble, freeVolid, info, type Migration, unsendable} from './migration.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {World} from '../kernel/world.js'
 
@@ -83,9 +84,14 @@ export async function sendVolume(
     ctime: world.clock.now(),
   }
   for (const line of createdLogLines(world, copy)) task.log(line)
+  world.store.of('volumes').put(volumeKey(copy), copy)
+  const writer = writingTo(world, task, [copy], volume.used / COPY_RATE)
   for (let sent = 0, seconds = 0; sent < volume.used;) {
     const step = Math.min(COPY_REPORT_SECONDS, (volume.used - sent) / COPY_RATE)
-    await task.sleep(step)
+    await writer.sleep(step).catch((error: unknown) => {
+      freeVolume(world, volumeKey(copy))
+      throw error
+    })
     seconds += step
     sent = Math.min(volume.used, sent + step * COPY_RATE)
     const mega = Math.round(sent / 1e6)
@@ -94,7 +100,6 @@ export async function sendVolume(
     )
   }
 
-  world.store.of('volumes').put(volumeKey(copy), copy)
   task.log(`successfully imported '${copy.volid}'`)
   return copy
 }

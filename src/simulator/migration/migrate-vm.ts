@@ -23,7 +23,8 @@ import {
 } from './migration.js'
 import {completeMirrors, mirrorDisks, moveMemory} from './vm-live.js'
 import {localResources, missingMappings} from './vm-precondition.js'
-import {type LocalVolume, localVolumes, placeCopy, sendVolumes} from './vm-volumes.js'
+import {COPY_RATE, type LocalVolume, localVolumes, placeCopy, sendVolumes} from './vm-volumes.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
 import type {World} from '../kernel/world.js'
@@ -214,10 +215,12 @@ async function moveOnline(migration: VmMigration, phase: {value: number}): Promi
       info(migration, `volume '${volume.volid}' is '${copy.volid}' on the target`)
     }
 
+    const mirrorSeconds = mirrored.reduce((sum, {size}) => sum + size, 0) / COPY_RATE
+    const writer = writingTo(world, task, mirrored, mirrorSeconds)
     info(migration, 'start remote tunnel')
     await task.sleep(1)
     info(migration, 'ssh tunnel ver 1')
-    if (attached.length > 0) await mirrorDisks(migration, guest, attached, diskPort)
+    if (attached.length > 0) await mirrorDisks({...migration, task: writer}, guest, attached, diskPort)
     await moveMemory(migration, guest, memoryPort)
     stayBehind(migration, leaving)
     await task.sleep(HANDOVER_SECONDS)

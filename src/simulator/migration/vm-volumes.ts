@@ -18,6 +18,7 @@ import {createdLogLines} from '../storage/volume-path.js'
 import {findVolume, formatDiskSize, freeVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {isShared} from '../views/node-figures.js'
 import {cloneTrouble, freeVolid, info, type Migration, sendAll, unsendable} from './migration.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {World} from '../kernel/world.js'
 
@@ -198,14 +199,15 @@ async function sendVolume(migration: Migration, volume: VolumeRecord): Promise<V
       )
     }
 
+    const writer = writingTo(world, task, [copy], seconds)
     let passed = 0
     for (; passed + REPORT_SECONDS < seconds;) {
-      await task.sleep(REPORT_SECONDS)
+      await writer.sleep(REPORT_SECONDS)
       passed += REPORT_SECONDS
       report(Math.floor(passed * COPY_RATE), String(passed))
     }
 
-    await task.sleep(seconds - passed)
+    await writer.sleep(seconds - passed)
     // one line is for the bytes that were read, the other for those written
     for (const wait of [0, 0.02]) {
       await task.sleep(wait)

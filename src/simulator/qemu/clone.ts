@@ -27,6 +27,7 @@ import {renewMac} from './config/network.js'
 import {DRIVE_KEYS, isDriveKey} from './config/options.js'
 import {createVm, loadVm, requireVm} from './vm.js'
 import {withNewIdentity} from '../guest/identity.js'
+import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -299,8 +300,14 @@ async function copyDrive(
   made.push(copy)
   for (const line of createdLogLines(world, copy)) task.log(line)
   if (isCloudInit(drive)) return withProperties(drive, {format: null, size: null}, copy.volid)
-  if (isRunning && snapname === undefined) await mirror(task, key, volume, bwlimit, isLast)
-  else await copyData({total: volume.size, data: dataOf(world, volume), bwlimit}, task)
+  if (isRunning && snapname === undefined) {
+    const seconds = Math.max(1, copySeconds(volume.used, bwlimit))
+    await mirror(writingTo(world, task, [copy], Math.floor(seconds)), key, volume, seconds, isLast)
+  } else {
+    const data = dataOf(world, volume)
+    await copyData({total: volume.size, data, bwlimit}, writingTo(world, task, [copy], copySeconds(data, bwlimit)))
+  }
+
   return withProperties(drive, {format: null, size: formatDiskSize(copy.size)}, copy.volid)
 }
 
@@ -341,9 +348,8 @@ function logLinked(world: World, task: Task, base: VolumeRecord, clone: VolumeRe
 }
 
 /** Mirrors the disks of a running VM, and freezes its file systems for the moment when the copy is completed. */
-async function mirror(task: Task, key: string, volume: VolumeRecord, bwlimit: number, isLast: boolean): Promise<void> {
+async function mirror(task: Task, key: string, volume: VolumeRecord, seconds: number, isLast: boolean): Promise<void> {
   const drive = `drive-${key}`
-  const seconds = Math.max(1, copySeconds(volume.used, bwlimit))
   await mirrorDrive(drive, volume.size, seconds, task)
   if (!isLast) return
   task.log('suspend vm')

@@ -40,9 +40,9 @@ export async function copyData(
   line(0)
   const seconds = copySeconds(data, bwlimit)
   const steps = Math.floor(written / STEP_PERCENT)
-  for (let step = 1; step <= steps && step * STEP_PERCENT < 100; step++) {
+  for (let step = 1; step <= steps; step++) {
     await progress.sleep(seconds / steps)
-    line(step * STEP_PERCENT)
+    if (step * STEP_PERCENT < 100) line(step * STEP_PERCENT)
   }
 
   await progress.sleep(steps === 0 ? seconds : 0.05)

@@ -56,7 +56,8 @@ export function checkSpace(
   bytes: number,
 ): void {
   const {avail} = new Figures(world).storage(storage, node)
-  if (bytes <= avail && avail > 0) return
+  // LVM-thin allocates a volume of any size, unless the pool is already full.
+  if (avail > 0 && (bytes <= avail || storage.type === 'lvmthin')) return
   if (bytes <= 0) return
   const volname = volume.volid.slice(storage.storage.length + 1)
   const {name} = parseVolumeName(storage, volname)

@@ -21,7 +21,8 @@ import {storageType} from '../../storage/types.js'
 import {installImage} from '../../system/disk.js'
 import {type Drive, drivesOf, isCdrom, isCloudInit, newDisk, parseDrive, printDrive, withProperties} from './drives.js'
 import {DRIVE_KEYS} from '../config/options.js'
-import {copyData, type Progress} from '../copy.js'
+import {copyData, copySeconds, type Progress} from '../copy.js'
+import {writingTo} from '../../storage/thin-writes.js'
 
 import type {World} from '../../kernel/world.js'
 
@@ -236,9 +237,10 @@ async function importImage(
     dataBytes: from.used,
   })
   for (const line of createdLogLines(world, volume)) progress.log(line)
+  const writer = writingTo(world, progress, [volume], copySeconds(from.used))
   await progress.sleep(ALLOCATE_SECONDS)
   try {
-    await copyData({total: volume.size, data: from.used}, progress)
+    await copyData({total: volume.size, data: from.used}, writer)
   } catch (error) {
     freeVolume(world, volumeKey(volume))
     throw error

@@ -22,6 +22,7 @@ import {isDriveKey} from '../config/options.js'
 import {registerUnused} from '../config/pending.js'
 import {toBaseImages} from '../template.js'
 import {loadVm, updateVm} from '../vm.js'
+import {writingTo} from '../../storage/thin-writes.js'
 
 import type {Call} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
@@ -160,9 +161,11 @@ async function copyTo(
     })
     for (const line of createdLogLines(world, copy)) task.log(line)
     if (isCloudInit(drive)) return copy
-    if (isRunning) await mirrorOver(task, key, volume, bwlimit)
-    else
-      await copyData({total: volume.size, data: dataOf(world, volume), bwlimit, twice: volume.format === 'raw'}, task)
+    const data = dataOf(world, volume)
+    const mirrorSeconds = Math.max(1, Math.round(copySeconds(volume.used, bwlimit)))
+    const writer = writingTo(world, task, [copy], isRunning ? mirrorSeconds : copySeconds(data, bwlimit))
+    if (isRunning) await mirrorOver(writer, key, volume, mirrorSeconds)
+    else await copyData({total: volume.size, data, bwlimit, twice: volume.format === 'raw'}, writer)
     return copy
   } catch (error) {
     if (copy) freeVolume(world, volumeKey(copy))
@@ -171,9 +174,8 @@ async function copyTo(
 }
 
 /** Switches a running VM to the copy of a disk after it is synchronized. */
-async function mirrorOver(task: Task, key: string, volume: VolumeRecord, bwlimit: number): Promise<void> {
+async function mirrorOver(task: Task, key: string, volume: VolumeRecord, seconds: number): Promise<void> {
   const drive = `drive-${key}`
-  const seconds = Math.max(1, Math.round(copySeconds(volume.used, bwlimit)))
   await mirrorDrive(drive, volume.size, seconds, task)
   task.log(`${drive}: Completing block job...`)
   await task.sleep(0.2)

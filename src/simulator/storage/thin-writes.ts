@@ -1,0 +1,52 @@
+import {MIB} from '../../domain/units.js'
+import {volumeKey, type VolumeRecord} from '../kernel/state.js'
+import {Figures} from '../views/node-figures.js'
+import {storageConfig} from './volumes.js'
+
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
+
+/** A step writes at most this share of the free space, so that only a tight pool costs many steps. */
+const STEP_SHARE = 1 / 32
+const MIN_STEP_BYTES = 32 * MIB
+
+/**
+ * Empties new volumes on LVM-thin, and returns a task whose next `seconds` of work write their data. Data that the pool
+ * has no space for is lost without an error (docs/proxmox/backups.md, "Restoring to a thin pool").
+ */
+export function writingTo<T extends Pick<Task, 'sleep'>>(
+  world: World,
+  task: T,
+  volumes: readonly VolumeRecord[],
+  seconds: number,
+): T {
+  const thin = volumes.filter(({storage, used}) => used > 0 && storageConfig(world, storage).type === 'lvmthin')
+  if (thin.length === 0 || seconds === 0) return task
+  const records = world.store.of('volumes')
+  for (const volume of thin) records.update(volumeKey(volume), {used: 0})
+
+  const bytesPerSecond = thin.reduce((sum, {used}) => sum + used, 0) / seconds
+  const freeBytes = ({node = '', storage}: VolumeRecord) =>
+    new Figures(world).storage(storageConfig(world, storage), node).avail
+  const dataAfter = ({used}: VolumeRecord, time: number) => Math.round(used * Math.min(1, time / seconds))
+  let passed = 0
+
+  const sleep = async (duration: number): Promise<void> => {
+    let left = duration
+    do {
+      const free = Math.min(...thin.map(freeBytes))
+      const stepBytes = free === 0 ? Infinity : Math.max(MIN_STEP_BYTES, free * STEP_SHARE)
+      const step = Math.min(left, stepBytes / bytesPerSecond)
+      await task.sleep(step)
+      for (const volume of thin) {
+        const added = Math.min(freeBytes(volume), dataAfter(volume, passed + step) - dataAfter(volume, passed))
+        const current = records.get(volumeKey(volume))
+        if (current && added > 0) records.update(volumeKey(volume), {used: current.used + added})
+      }
+
+      passed += step
+      left -= step
+    } while (left > 0)
+  }
+  return {...task, sleep}
+}

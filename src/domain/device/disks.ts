@@ -282,3 +282,10 @@ export function bootDisk(config: Readonly<Record<string, unknown>>): string | un
   const disks = Object.keys(config).filter((key) => isDisk(config, key))
   return disks.length === 1 ? disks[0] : undefined
 }
+
+/** The storages that the `import-from` disks among a VM's options are copied to. */
+export function importTargets(options: Readonly<Record<string, unknown>>): string[] {
+  return Object.entries(options)
+    .filter(([key, value]) => isDiskKey('qemu', key) && String(value).includes('import-from='))
+    .flatMap(([key, value]) => readDisk('qemu', key, String(value)).storage ?? [])
+}

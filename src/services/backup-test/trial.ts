@@ -18,7 +18,6 @@ import {until} from '../../domain/time/until.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import type {Boot} from '../restore-test/boot.js'
-import {FitService} from '../restore-test/fit.js'
 import {refusedKeys} from '../restore-test/isolate.js'
 import type {TestGuestPlan, TestGuests} from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
@@ -83,7 +82,6 @@ export class Trial extends Service {
   readonly warnings: string[] = []
   /** The unknown keys that were removed from the test guest. */
   readonly removed: string[] = []
-  readonly #storageFull = new AbortController()
 
   constructor(
     pve: Pve,
@@ -96,26 +94,14 @@ export class Trial extends Service {
   }
 
   async run(): Promise<Verdict> {
-    const {lessMemory, prepared, tightStorages} = this.plan
+    const {lessMemory, prepared} = this.plan
     if (lessMemory !== undefined) this.warnings.push(`the test guest lacks ${lessMemory}, because no more is free`)
-    const end = new AbortController()
-    const guard = this.pve.service(FitService).guard(prepared.node, tightStorages, end.signal)
-    void guard.then((shortage) => shortage && this.#storageFull.abort())
-    const verdict = await (prepared.request.live ? this.runLive() : this.runFull())
-    end.abort()
-    const shortage = await guard
-    return shortage === undefined ? verdict : verdictOf(shortage)
+    return prepared.request.live ? this.runLive() : this.runFull()
   }
 
   private async runFull(): Promise<Verdict> {
-    const restored = await this.restore({...this.options.waitOptions, signal: this.signal})
+    const restored = await this.restore(this.options.waitOptions)
     return restored.isOk() ? this.bootAndCheck(restored.value) : verdictOf(restored.error)
-  }
-
-  /** Ends the test after an interruption, or before a storage is full. */
-  private get signal(): AbortSignal {
-    const {signal} = this.#storageFull
-    return AbortSignal.any([signal, this.options.waitOptions.signal ?? signal])
   }
 
   /** Checks the VM while its restore task is running, and does not wait for the rest of the data. */
@@ -123,7 +109,7 @@ export class Trial extends Service {
     const {clock, guest, observed} = this
     const {waitOptions} = this.options
     const end = new AbortController()
-    const signal = AbortSignal.any([end.signal, this.signal])
+    const signal = AbortSignal.any([end.signal, waitOptions.signal ?? end.signal])
     const task: {result?: Result<Guest, Failure>} = {}
     const restoring = this.restore({...waitOptions, signal}).then((result) => (task.result = result))
     const poll = async (): Promise<Result<Guest, Failure> | undefined> => {
@@ -163,7 +149,7 @@ export class Trial extends Service {
     if (isolated.isErr()) return {...verdictOf(isolated.error), result: 'skipped'}
     this.removed.push(...isolated.value.removed)
     this.warnings.push(...isolated.value.warnings)
-    if (this.signal.aborted) return INTERRUPTED
+    if (options.waitOptions.signal?.aborted === true) return INTERRUPTED
     options.onIsolated()
 
     const startedMs = this.clock.now()
@@ -171,7 +157,7 @@ export class Trial extends Service {
     if (started.isErr()) return verdictOf(started.error)
     const limit = formatDuration(options.bootTimeoutMs / 1000)
     options.waitOptions.onStep?.({text: `boot of ${guestLabel(guest)} (up to ${limit})`})
-    const boot = await testGuests.watch(guest, this.signal, options.bootTimeoutMs, {
+    const boot = await testGuests.watch(guest, options.waitOptions.signal, options.bootTimeoutMs, {
       isApplication: isApplicationContainer(this.plan.prepared.plan.saved.values),
       powerButton: {
         waitsForAgent: options.checks.length > 0 || options.originalAnswers === true,
@@ -229,7 +215,7 @@ export class Trial extends Service {
   private async warnOfFailedUnits(guest: Guest, evidence: string): Promise<void> {
     // A crash loop does not make systemd degraded, so a running one is asked too.
     if (guest.type === 'lxc' && !evidence.startsWith('systemd ')) return
-    const failed = await this.testGuests.failedUnits(guest, this.signal, this.options.bootTimeoutMs)
+    const failed = await this.testGuests.failedUnits(guest, this.options.waitOptions.signal, this.options.bootTimeoutMs)
     if (failed === undefined) return
     this.observed.failedUnits = failed
     if (failed.length > 0) this.warnings.push(failedUnitsWarning(failed))
@@ -277,7 +263,13 @@ export class Trial extends Service {
       return hasCheckFailed(last) || last.details?.['reason'] === 'agent-not-answering' ? undefined : ran
     }
     const deadline = awakeTime(clock) + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
-    return until(poll, {clock, deadline, late: () => err(last), pauseMs: PAUSE_MS, signal: this.signal})
+    return until(poll, {
+      clock,
+      deadline,
+      late: () => err(last),
+      pauseMs: PAUSE_MS,
+      signal: this.options.waitOptions.signal,
+    })
   }
 
   private secondsSince(startedMs: number): number {

@@ -1,4 +1,4 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {readDisk} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
@@ -7,25 +7,28 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
 import type {PreparedRestore} from './restore-request.js'
 import {setArgv} from '../node/node-shell.js'
+import {PoolGuard} from '../storage/pool-guard.js'
+import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 
 const EMPTY_DRIVE = 'none,media=cdrom'
 
 /** Makes the changes that a restore request cannot express. Changes that are already made are skipped. */
 export class RestoreCompletion extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
-  private readonly tasks = this.pve.service(TaskService)
 
-  /** Returns the final configuration, and a warning for each change that failed. Fails only if the guest cannot be read. */
+  /**
+   * Returns the final configuration, and a warning for each change that failed. Fails only if the guest cannot be read,
+   * or if a moved disk has filled its pool.
+   */
   complete(
     prepared: PreparedRestore,
     guest: Guest,
     options: WaitOptions,
   ): ResultAsync<{readonly config: Readonly<Record<string, unknown>>; readonly warnings: string[]}, Failure> {
     const {attach, moves, saved} = prepared.plan
-    const {configs, guests, tasks} = this
+    const {configs, guests, pve} = this
     const set = (changes: Record<string, string>) => this.set(prepared, guest, changes)
     return safeTry(async function* () {
       const config = yield* guests.config(guest)
@@ -55,9 +58,11 @@ export class RestoreCompletion extends Service {
       if (detached.length > 0 && warnings.length === 0 && prepared.plan.parameters['description'] === undefined)
         await set(saved.description === undefined ? {delete: 'description'} : {description: saved.description})
       for (const [key, storage] of misplaced) {
+        const guard = new PoolGuard(pve, {node: guest.node, type: guest.type, volumes: [{storage}]}, options)
         const moved = await configs
           .move(guest, key, {storage, deleteSource: true})
-          .andThen((upid) => tasks.waitOk(upid, `move of ${key} to ${storage}`, options))
+          .andThen((upid) => guard.waitOk(upid, `move of ${key} of ${guestLabel(guest)} to ${storage}`))
+        if (moved.isErr() && hasFilledPool(moved.error)) return err(moved.error)
         if (moved.isErr()) warnings.push(`${key} was not moved to ${storage}: ${moved.error.message}`)
       }
 

@@ -25,7 +25,7 @@ import {bestNode} from '../create/placement.js'
 import {ReachCheck} from '../placement/reach.js'
 import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
-import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
+import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {SafetyCopies} from './safety-copy.js'
@@ -35,10 +35,13 @@ import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {TakenCheck} from '../create/taken.js'
 import {cardsOf} from '../../domain/guest/address.js'
 import {checkNotOwnConnection} from './own-connection.js'
+import {isPuttingBack, restoreSpace} from './restore-space.js'
 
 const OTHER_STORAGE = 'Choose a storage for the disks with --storage. See: homelab proxmox storage list'
 
-type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
+const UNCHECKED: RestoreSpace = {mayNotFit: false, reserves: new Map(), warnings: []}
+
+type Draft = Omit<PlacedRestore, 'node' | 'running' | 'space' | 'warnings'>
 
 /** Checks restores and chooses their nodes. */
 export class RestorePreparation extends Service {
@@ -82,7 +85,13 @@ export class RestorePreparation extends Service {
   #place(base: Draft, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
     const {backup, kind, plan, request, resources, type} = base
     if (request.done !== undefined)
-      return okAsync({...base, node: request.done.guest.node, running: false, warnings: plan.warnings})
+      return okAsync({
+        ...base,
+        node: request.done.guest.node,
+        running: false,
+        space: UNCHECKED,
+        warnings: plan.warnings,
+      })
     const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
     return kind === 'in-place' && target !== undefined
       ? this.#prepareInPlace(base, target, saved)
@@ -107,16 +116,24 @@ export class RestorePreparation extends Service {
             ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
             : [...plan.storages, {storage: backup.storage, content: 'backup' as const}],
       }
+      const needs = isPuttingBack(base) ? [] : plan.storages
+      const spaces = new Map<string, RestoreSpace>()
+      const shortageOn = async (node: string): Promise<string | undefined> => {
+        const space = await restoreSpace(this.pve, base, node)
+        if (space.isErr()) return space.error.message
+        spaces.set(node, space.value)
+        return undefined
+      }
       const placed = await this.#reach.placeWith(
         (refused) => bestNode(settings, resources, refused),
         (place) => place.node,
         async (node) => ({
           ...plan.reach,
           ...(request.recovery !== undefined && {snippets: []}),
-          // `overflow` checks the data that is written, so larger disks are only a warning on thin storage.
-          storages: overcommit ? plan.storages.map((need) => ({...need, writtenBytes: 0})) : plan.storages,
+          // `restoreSpace` checks the data that is written, so larger disks are only a warning on thin storage.
+          storages: overcommit ? needs.map((need) => ({...need, writtenBytes: 0})) : needs,
           starts: settings.starts,
-          obstacle: (await this.#overflow(node, base))?.message,
+          obstacle: await shortageOn(node),
         }),
         new Map(),
       )
@@ -124,13 +141,16 @@ export class RestorePreparation extends Service {
       if (placed.isErr() && plan.storages.some(isAbsent)) return err({...placed.error, hint: OTHER_STORAGE})
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
-      return placed.map(({node, placement, warnings}) => ({
+      const {node, placement, warnings} = yield* placed
+      const space = spaces.get(node) ?? UNCHECKED
+      return ok({
         ...base,
         node,
         placement,
         running: false,
-        warnings: [...plan.warnings, ...warnings, ...inherited, ...namesakes],
-      }))
+        space,
+        warnings: [...plan.warnings, ...warnings, ...inherited, ...namesakes, ...space.warnings],
+      })
     })
   }
 
@@ -152,18 +172,6 @@ export class RestorePreparation extends Service {
     return this.pve.service(TakenCheck).inherited(copy, {allowDuplicate: request.allowDuplicate, start}, resources)
   }
 
-  /**
-   * Checks that the restored disks fit. On thin storage they need less than their full size, but at least the size of
-   * the archive. A backup server only reports the size of the disks.
-   */
-  #overflow(node: string, {backup, plan}: Draft): Promise<Failure | undefined> {
-    const [place, another] = plan.storages
-    const isArchive = parseBackupVolume(backup.volume)?.server === false
-    const storages =
-      place !== undefined && another === undefined && isArchive ? [{...place, bytes: backup.sizeBytes}] : []
-    return this.#reach.shortage(node, {storages: storages.map(defined)})
-  }
-
   #prepareInPlace(base: Draft, target: Guest, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
     return this.steps(async function* () {
       const {backup, plan, request, resources} = base
@@ -177,12 +185,10 @@ export class RestorePreparation extends Service {
           ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
           : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
       if (why !== undefined) return err(cannotInPlace(target, why))
-      // Proxmox VE deletes a container's old volumes after the restore, but a VM's old volumes before it.
-      const space = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
-      const full = await this.#reach.shortage(node, space)
+      // Proxmox VE allocates a container's new volumes before it deletes the old ones.
+      const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []
+      const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})
       if (full !== undefined) return err(full)
-      const overflow = target.type === 'lxc' ? await this.#overflow(node, base) : undefined
-      if (overflow !== undefined) return err(cannotInPlace(target, overflow.message))
       const config = yield* this.guests.config(target)
       const status = yield* this.guests.status(target)
       const running = status !== 'stopped'
@@ -190,6 +196,8 @@ export class RestorePreparation extends Service {
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
       const replaced = replacedVolumes(target, config, saved)
+      const fit = await restoreSpace(this.pve, base, node, target.type === 'qemu' ? replaced : [])
+      const space = yield* fit.mapErr(({message}) => cannotInPlace(target, message))
       const volumeWarnings = yield* this.#volumeUse.requireExclusive(
         target,
         replaced,
@@ -204,7 +212,7 @@ export class RestorePreparation extends Service {
       const warnings: string[] = []
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
-      warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []))
+      warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
       if (lack !== undefined) warnings.push(`${node}: ${lack}`)
       return ok({
         ...base,
@@ -213,6 +221,7 @@ export class RestorePreparation extends Service {
         target,
         ...defined({targetUid: uidOf(config), safetyStorage: safety?.storage}),
         running,
+        space,
         warnings,
       })
     })

@@ -10,6 +10,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fullLogHint} from '../task/causes.js'
+import {NO_SPACE_HINT} from '../storage/pool-guard.js'
 import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
 
@@ -80,7 +81,8 @@ export async function afterRollback(
   const details = {...failed.details, vmid, node, safetyCopy: copy.volume}
   const log = failed.upid === undefined ? [] : [fullLogHint(failed.upid)]
   if (rollback.isOk()) {
-    const hint = [...log, `To choose another backup: homelab proxmox backup list ${vmid}`].join('. ')
+    const otherBackup = [...log, `To choose another backup: homelab proxmox backup list ${vmid}`].join('. ')
+    const hint = failed.kind === 'no-capacity' ? NO_SPACE_HINT : otherBackup
     const message = `${failed.message}; ${guestLabel(target)} ${rollback.value}`
     return withKeptCopy({...failed, kind: 'rolled-back', message, hint, details}, copy)
   }

@@ -52,8 +52,19 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
    * `without`.
    */
   readonly recovery?: {readonly without: readonly string[]}
+  /** Set if the backup is the guest's state from just before a failed restore. */
+  readonly isRollback?: true
   /** Set if an interrupted attempt has finished the restore task, so that only the steps after it remain. */
   readonly done?: {readonly task: TaskReport; readonly guest: Guest}
+}
+
+/** How a restore fits into the storages of its node. */
+export interface RestoreSpace {
+  /** True if the estimated data does not fit, so that the user has to confirm the restore. */
+  readonly mayNotFit: boolean
+  /** The bytes that a restore test leaves free, by storage. */
+  readonly reserves: ReadonlyMap<string, number>
+  readonly warnings: readonly string[]
 }
 
 /** A validated restore. */
@@ -75,6 +86,7 @@ export interface PreparedRestore {
   /** The CD-ROM drives whose image is missing on the node. */
   readonly drivesToEject?: readonly string[]
   readonly running: boolean
+  readonly space: RestoreSpace
   readonly resources: ClusterResources
   readonly warnings: readonly string[]
 }

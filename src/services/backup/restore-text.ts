@@ -1,6 +1,6 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
-import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {utcText} from '../../domain/time/zone.js'
 import type {BackupMade} from './verify.js'
@@ -32,6 +32,15 @@ export function restoreSteps(prepared: PreparedRestore): string {
     ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
     ...(start ? ['start the guest'] : []),
   ].join('\n')
+}
+
+/** The question before a restore, with the name that the user has to type; undefined if it needs no confirmation. */
+export function restoreQuestion({
+  space,
+  target,
+}: Partial<PreparedRestore>): {question: string; name?: string} | undefined {
+  if (target !== undefined) return {question: `Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
+  return space?.mayNotFit === true ? {question: 'The data may not fit. Restore anyway?'} : undefined
 }
 
 /** The first step of a restore over a running guest, which may be the VPN gateway or the tunnel that the login uses. */

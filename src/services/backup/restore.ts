@@ -16,7 +16,6 @@ import {PowerService} from '../guest/power.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {knownTasks, startTask} from '../operation/repeat.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
-import {TaskService} from '../task/tasks.js'
 import {RestorePreparation} from './plan-restore.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
@@ -35,6 +34,9 @@ import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
+import {PoolGuard} from '../storage/pool-guard.js'
+import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {restoreWrites} from './restore-space.js'
 import type {BackupMade} from './verify.js'
 
 export interface RestoredGuest extends GuestOnNode {
@@ -76,7 +78,6 @@ export class BackupRestoreService extends Service {
   private readonly names = this.pve.service(NameClaim)
   private readonly power = this.pve.service(PowerService)
   private readonly safetyCopies = this.pve.service(SafetyCopies)
-  private readonly tasks = this.pve.service(TaskService)
 
   plan(
     request: RestoreRequest,
@@ -107,9 +108,15 @@ export class BackupRestoreService extends Service {
     })
   }
 
-  private apply(prepared: PreparedRestore, options: WaitOptions): Promise<Result<RestoredGuest, Failure>> {
+  private async apply(prepared: PreparedRestore, options: WaitOptions): Promise<Result<RestoredGuest, Failure>> {
     const {done, start = false} = prepared.request
-    if (done !== undefined) return this.finish(prepared, done.guest.vmid, done.task, start, options)
+    if (done !== undefined) {
+      const guard = new PoolGuard(this.pve, restoreWrites(prepared), options)
+      const filled = await guard.checkAfter(`restore of ${guestLabel(done.guest)}`)
+      if (filled !== undefined) return err({...filled, upid: done.task.upid})
+      return this.finish(prepared, done.guest.vmid, done.task, start, options)
+    }
+
     return prepared.target === undefined
       ? this.restoreAsNew(prepared, options)
       : this.inPlace(prepared, prepared.target, options)
@@ -128,6 +135,7 @@ export class BackupRestoreService extends Service {
       parameters: parametersOf(type, backup, plan),
       taskType: taskTypeOf(type),
       leavesRemains: true,
+      writes: restoreWrites(prepared),
     }
     if (placement === undefined) return fail('unexpected', 'no node was chosen')
     const overSsh: CreationTask = {
@@ -188,7 +196,7 @@ export class BackupRestoreService extends Service {
 
     const what = `restore of ${guestLabel(target)}`
     waitOptions.onStep?.({text: what})
-    const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
+    const ended = await new PoolGuard(this.pve, restoreWrites(prepared), waitOptions).waitOk(sent.value, what)
     if (ended.isErr()) return err(await this.afterFailedTask(ended.error, prepared, target, copy, waitOptions))
     const start = request.start ?? running
     const finished = await this.finish(
@@ -215,6 +223,9 @@ export class BackupRestoreService extends Service {
     recordDamage(this.pve, prepared, failed, waitOptions)
     const start = request.start ?? running
     if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
+    // A rollback into a full pool would lose data too.
+    if (hasFilledPool(failed))
+      return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy, running)
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
     // Without an exit status, the task may still be writing to the disks.
     if (copy !== undefined && failed.details?.['exitStatus'] !== undefined) {
@@ -260,6 +271,7 @@ export class BackupRestoreService extends Service {
       inPlace: !isGone,
       ...(isGone && {vmid, node, recovery: {without: []}}),
       allowDuplicate: true,
+      isRollback: true,
       live: false,
       safetyCopy: false,
       ssh: request.ssh,

@@ -34,6 +34,9 @@ import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {cloneTask, createTask, NewGuestService, type RunningCreation} from './submit.js'
 import {planRootOptions} from './root-options.js'
 import {checkScriptRoute} from './setup-script.js'
+import {importTargets} from '../../domain/device/disks.js'
+import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import type {TaskWrites} from '../storage/pool-guard.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
 
@@ -197,7 +200,7 @@ export function cloneOrCreate(
   const task =
     creation.kind === 'clone'
       ? cloneTask(pve, {...common, ...creation}, node)
-      : createTask(pve, {...common, type, parameters: creation.parameters}, node)
+      : createTask(pve, {...common, type, parameters: creation.parameters, writes: writesOf(guest)}, node)
   const pending = removingOnFailure(pve, guest, options, async () => {
     const downloads = (await guest.fetchSource?.(options)) ?? ok([])
     if (downloads.isErr()) return err(downloads.error)
@@ -209,6 +212,17 @@ export function cloneOrCreate(
       ? nextNode().andThen((next) => cloneOrCreate(pve, {...next, firstVmid, warnings: guest.warnings}, options))
       : errAsync(failed),
   )
+}
+
+/** Only templates of containers and imported disks bring data into a guest that is no clone. */
+function writesOf({node, parameters, storages, type}: PlacedGuest): TaskWrites {
+  if (type === 'lxc') return {node, type, volumes: storages.filter(({content}) => content === 'rootdir')}
+  const targets = importTargets(parameters)
+  return {
+    node,
+    type,
+    volumes: storages.filter(({content, storage}) => content === 'images' && targets.includes(storage)),
+  }
 }
 
 /** Waits until the guest exists. If the task shows that another client took the VMID, it is repeated with another. */
@@ -287,7 +301,8 @@ function removingOnFailure<T>(
   const remove = async (cause: Failure): Promise<Failure> => {
     const vmid = cause.details?.['vmid']
     // Without a running task and a VMID, nothing was created yet.
-    if (cause.upid === undefined || typeof vmid !== 'number' || !isTaskStillRunning(cause)) return cause
+    const isLeft = isTaskStillRunning(cause) || hasFilledPool(cause)
+    if (cause.upid === undefined || typeof vmid !== 'number' || !isLeft) return cause
     return pve.service(GuestFinishService).undo(freshGuest(guest, vmid), {at: creation.kind, done: [], cause}, options)
   }
   const done = async () => {

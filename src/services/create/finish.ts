@@ -29,6 +29,8 @@ import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-
 import {setAsRoot} from '../guest-config/as-root.js'
 import type {NodeShell} from '../node/node-shell.js'
 import {runSetupScript, withSavedLog, type SetupScript} from './setup-script.js'
+import {importWrites, PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
+import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -264,6 +266,7 @@ export class GuestFinishService extends Service {
         () => this.devices.change(guest, `configure ${label}`, {...values.value, ...guard}),
         `configuration of ${label}`,
         options,
+        importWrites(guest, values.value),
       )
       if (done.isOk()) return ok(completeStep(setup, done.value))
       if (!('digest' in guard) || !mayBeOutdated(done.error) || attempt === MAX_ATTEMPTS) return err(done.error)
@@ -388,11 +391,13 @@ export class GuestFinishService extends Service {
     send: () => ResultAsync<string | undefined, Failure>,
     what: string,
     waitOptions: WaitOptions,
+    writes?: TaskWrites,
   ): Promise<Result<TaskReport | undefined, Failure>> {
     return retryIfLocked(() =>
       retryIfLost(send).andThen((upid): ResultAsync<TaskReport | undefined, Failure> => {
         if (upid === undefined) return okAsync(undefined)
         waitOptions.onStep?.({text: what})
+        if (writes !== undefined) return new PoolGuard(this.pve, writes, waitOptions).waitOk(upid, what)
         return this.tasks.waitOk(upid, what, waitOptions)
       }),
     )
@@ -459,7 +464,7 @@ export class GuestFinishService extends Service {
   ): Promise<Result<unknown, Failure>> {
     const label = guestLabel(fresh)
     const stopped =
-      isTaskStillRunning(cause) && cause.upid !== undefined
+      (isTaskStillRunning(cause) || hasFilledPool(cause)) && cause.upid !== undefined
         ? await this.tasks.planStop(cause.upid).andThen((plan) => plan.apply(waitOptions))
         : undefined
     // A migration that failed or was stopped may have moved the guest already.

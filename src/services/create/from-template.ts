@@ -273,6 +273,8 @@ function placedClone(
       ]
     }
     const moves = migration === undefined ? [] : [`migrate from ${source.node} to ${node}`]
+    const copies = linked ? [] : cloneNeeds(type, config, {linked, storage: options.storage})
+    const writes = {node: source.node, type, volumes: copies}
     const isChosen = storage !== undefined && creationOn(node, request.layers).storage === undefined
     const storageNotes = isChosen
       ? [`${node} lacks the template's storage, so the disks go to ${storage} (change with --storage)`]
@@ -286,7 +288,7 @@ function placedClone(
       source: {kind: 'template', ...defined({name: source.name}), vmid: source.vmid, node: source.node},
       memoryBytes: memoryFor(request, type, source.memoryBytes),
       storages: volumesOf(clones, candidate, config),
-      creation: {kind: 'clone', source, sourceNotes: config['description'], options},
+      creation: {kind: 'clone', source, sourceNotes: config['description'], options, writes},
       ...(target !== undefined && {nextNode}),
       setup: {...(hasOptions && {configure}), ...(hasDefaults && {defaults}), ...defined({diskBytes, migration})},
       ...(isMarkable && {marker}),

@@ -14,8 +14,10 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import type {Pve} from '../../repositories/pve.js'
 import {startTask} from '../operation/repeat.js'
+import {PoolGuard} from '../storage/pool-guard.js'
+import {cloneNeeds} from '../../domain/placement/needs.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {WaitOptions} from '../operation/wait-options.js'
-import {TaskService} from '../task/tasks.js'
 import type {GuestCreateRequest} from './request.js'
 
 interface TemplateClones {
@@ -63,7 +65,7 @@ function mayMigrate(pve: Pve, {layers, vmid}: GuestCreateRequest): Promise<boole
     .unwrapOr(true)
 }
 
-/** Migrates a clone that has never run. Fails like the request, or with `task-failed` or `timeout`. */
+/** Migrates a clone that has never run. Fails like the request, or like `PoolGuard.waitOk`. */
 export function migrateClone(
   pve: Pve,
   guest: GuestOnNode,
@@ -75,9 +77,11 @@ export function migrateClone(
   const request = defined({target: migration.to, storageMap: migration.storage})
   const send = () => pve.repository(MigrateRepository).migrate(guest, request, false)
   return safeTry(async function* () {
+    const config = yield* pve.repository(GuestRepository).config(guest)
+    const volumes = cloneNeeds(guest.type, config, {linked: false, storage: migration.storage})
     const upid = yield* await startTask(pve, task, send, options)
     options.onStep?.({text: what})
-    return pve.service(TaskService).waitOk(upid, what, options)
+    return new PoolGuard(pve, {node: migration.to, type: guest.type, volumes}, options).waitOk(upid, what)
   })
 }
 

@@ -2,7 +2,7 @@ import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
-import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import type {GuestRequirements} from '../../domain/placement/new-guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {isDiskLock, isLockTimeout, isNotStarted, isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
@@ -12,8 +12,9 @@ import type {ApplyOptions} from '../operation/plan.js'
 import {recoverTask, type ExpectedTask} from '../operation/repeat.js'
 import {checkDeadline} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
 import {VmidPicker} from './free-vmid.js'
+import {PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
+import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {Handover} from './request.js'
 
 /**
@@ -35,6 +36,8 @@ interface NewGuestOptions {
   /** Marks the guest as unfinished, because further steps follow. */
   readonly unfinished?: Unfinished | undefined
   readonly handover?: Handover | undefined
+  /** The volumes that the task fills with data. */
+  readonly writes: TaskWrites
 }
 
 /** A new guest with all its options but the VMID. */
@@ -48,7 +51,7 @@ export interface NewGuestRequest extends NewGuestOptions {
 }
 
 /** A clone with all its options but the VMID. */
-export interface CloneRequest {
+export interface CloneRequest extends Pick<NewGuestOptions, 'writes'> {
   readonly source: Guest
   /** The notes of the source, which the clone inherits unless its options have others. */
   readonly sourceNotes: unknown
@@ -166,7 +169,6 @@ function notesOf(pve: Pve, {handover, unfinished}: NewGuestOptions, notes: unkno
  */
 export class NewGuestService extends Service {
   private readonly vmids = this.pve.service(VmidPicker)
-  private readonly tasks = this.pve.service(TaskService)
 
   /** Starts the task and, unless `options.detach` is set, waits for it. */
   async submit(creation: CreationTask, options: ApplyOptions): Promise<Result<SubmittedGuest, Failure>> {
@@ -190,13 +192,16 @@ export class NewGuestService extends Service {
     const vmid = picked.value
     const sinceMs = this.clock.now()
     const sent = await creation.send(vmid)
-    if (sent.isOk()) return ok({creation, vmid, upid: sent.value, isAnswered: true, races})
     // The response may be lost. A VMID can be taken only once, so repeating the request is harmless.
-    let isAnswered = false
+    let isAnswered = sent.isOk()
     const repeat = () => creation.send(vmid).andTee(() => (isAnswered = true))
-    const found = await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
-    if (found.isOk()) return ok({creation, vmid, upid: found.value, isAnswered, races})
-    return this.retry({creation, vmid, races}, withGuestDetails(found.error, creation, vmid), options)
+    const found = sent.isOk()
+      ? sent
+      : await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
+    if (found.isErr())
+      return this.retry({creation, vmid, races}, withGuestDetails(found.error, creation, vmid), options)
+    if (options.detach === true) await new PoolGuard(this.pve, creation.writes, options).leaveUnwatched()
+    return ok({creation, vmid, upid: found.value, isAnswered, races})
   }
 
   /** Waits for the task. After a conflict, the result is that of another task, with another VMID. */
@@ -211,7 +216,7 @@ export class NewGuestService extends Service {
     const {creation, isAnswered, upid, vmid} = running
     const what = creation.describe(vmid)
     options.onStep?.({text: what})
-    const ended = await this.tasks.waitOk(upid, what, options)
+    const ended = await new PoolGuard(this.pve, creation.writes, options).waitOk(upid, what)
     if (ended.isErr()) return err(withGuestDetails(ended.error, creation, vmid))
     if (isAnswered || creation.isOurs === undefined) return ended
     return (await creation.isOurs(vmid)).andThen((ours) =>
@@ -245,8 +250,12 @@ export class NewGuestService extends Service {
   }
 }
 
-function withGuestDetails(failed: Failure, {name, node}: CreationTask, vmid: number): Failure {
-  return {...failed, details: {...failed.details, vmid, name, node}}
+function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: CreationTask, vmid: number): Failure {
+  const detailed = {...failed, details: {...failed.details, vmid, name, node}}
+  // A restore reports its remains itself, and other tasks remove the guest if they fail.
+  if (!hasFilledPool(failed) || leavesRemains || failed.details?.['exitStatus'] !== undefined) return detailed
+  const remove = `homelab proxmox ${topicOf(writes.type)} delete ${vmid}`
+  return {...detailed, hint: `${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
 }
 
 function isSourceLocked(creation: CreationTask, vmid: number, failed: Failure): boolean {

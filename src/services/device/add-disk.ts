@@ -217,6 +217,7 @@ export class DiskPlaceService extends Service {
       facts: {disk},
       warnings: [...warnings, ...ineffective(target, key, spec)],
       set: values,
+      ...(spec.source.kind === 'import' && storage !== undefined && {copy: {storage, bytes: sizeBytes}}),
     }
   }
 }

@@ -14,7 +14,7 @@ import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
+import {PoolGuard, type WrittenVolume} from '../storage/pool-guard.js'
 
 export type DeviceAction = 'add' | 'attach' | 'detach' | 'import' | 'move' | 'reassign' | 'remove' | 'resize' | 'set'
 
@@ -77,6 +77,8 @@ export interface PlannedChange {
   readonly set?: SettingValues
   /** Sends another request instead of changing options. */
   readonly send?: () => ResultAsync<string | undefined, Failure>
+  /** The volume that the task copies data to. */
+  readonly copy?: WrittenVolume
   readonly commands?: readonly string[]
   /** Builds the result after the task has ended. Default: the device's new state. */
   readonly finish?: (now: DeviceTarget) => ResultAsync<DeviceFacts, Failure>
@@ -90,7 +92,6 @@ const DEVICE_TASK = /^(?:move_volume|qmconfig|qmmove|resize)$/
 export class DeviceChanges extends Service {
   private readonly finder = this.pve.service(GuestService)
   readonly devices = this.pve.repository(ConfigRepository)
-  private readonly tasks = this.pve.service(TaskService)
 
   /** Finds a guest, and reads its current configuration. */
   open(type: GuestType, nameOrId: string): ResultAsync<DeviceTarget, Failure> {
@@ -153,7 +154,7 @@ export class DeviceChanges extends Service {
 
   private apply(
     target: DeviceTarget,
-    {action, facts, finish = (now) => okAsync(deviceIn(now, key)), key, send, set}: PlannedChange,
+    {action, copy, facts, finish = (now) => okAsync(deviceIn(now, key)), key, send, set}: PlannedChange,
     options: ApplyOptions,
   ): ResultAsync<DeviceChange, Failure> {
     const {guest} = target
@@ -161,28 +162,25 @@ export class DeviceChanges extends Service {
     const change = {...guestOnNode(guest), action, key}
     const request = send ?? (set === undefined ? undefined : () => this.change(target, what, set))
     if (request === undefined) return okAsync({...change, changed: false, ...facts})
-    return this.send(target, request, key).andThen((upid) => {
-      if (upid !== undefined && options.detach === true)
-        return okAsync<DeviceChange, Failure>({...change, changed: true, upid})
-      const ended: ResultAsync<TaskReport | undefined, Failure> =
-        upid === undefined ? okAsync(undefined) : this.tasks.waitOk(upid, what, options)
-      return ended.andThen((task) =>
-        this.read(guest)
-          .andThen((now) =>
-            finish(now).map((after) => ({
-              ...change,
-              node: now.guest.node,
-              changed: true,
-              ...after,
-              ...defined({task}),
-            })),
-          )
-          .mapErr((failed) => ({
-            ...failed,
-            message: `${what}: done, but a later step failed: ${failed.message}`,
-            details: {...failed.details, done: true},
-          })),
-      )
+    const volumes = copy === undefined ? [] : [copy]
+    const guard = new PoolGuard(this.pve, {node: guest.node, type: guest.type, volumes}, options)
+    const sent = this.send(target, request, key)
+    return this.steps<DeviceChange>(async function* () {
+      const upid = yield* sent
+      if (upid !== undefined && options.detach === true) {
+        await guard.leaveUnwatched()
+        return ok({...change, changed: true, upid})
+      }
+
+      const task = upid === undefined ? undefined : yield* guard.waitOk(upid, what)
+      const afterChange = (failed: Failure): Failure => ({
+        ...failed,
+        message: `${what}: done, but a later step failed: ${failed.message}`,
+        details: {...failed.details, done: true},
+      })
+      const now = yield* this.read(guest).mapErr(afterChange)
+      const after = yield* finish(now).mapErr(afterChange)
+      return ok({...change, node: now.guest.node, changed: true, ...after, ...defined({task})})
     })
   }
 }

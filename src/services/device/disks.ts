@@ -159,6 +159,7 @@ export class DiskService extends Service {
                     format: requested,
                   }),
                 ],
+                copy: {storage, bytes: disk.sizeBytes},
                 send: () => this.changes.devices.move(guest, key, options),
               }
             })

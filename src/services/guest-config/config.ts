@@ -42,13 +42,13 @@ import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
 import {OptionCheck} from './option-check.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
-import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
 import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
+import {importWrites, PoolGuard} from '../storage/pool-guard.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
@@ -125,7 +125,6 @@ export class ConfigService extends Service {
   private readonly namesakes = this.pve.service(NameConflicts)
   private readonly releases = this.pve.service(ReleaseGate)
   private readonly volumeUse = this.pve.service(VolumeUseService)
-  private readonly tasks = this.pve.service(TaskService)
 
   read(guest: Guest, view: ConfigView = {}): ResultAsync<ConfigReading, Failure> {
     return followingMigration(this.cluster, guest, (at) =>
@@ -321,8 +320,14 @@ export class ConfigService extends Service {
     const {warnings} = plan
     const done = {...changeOf(guest, guest.status, true), changes, ...(warnings !== undefined && {warnings})}
     if (upid === undefined) return this.report(guest, done, changes)
-    if (waitOptions.detach === true) return ok({...done, upid})
-    const task = await this.tasks.waitOk(upid, `configuration of ${guestLabel(guest)}`, waitOptions)
+    const values = Object.fromEntries(changes.map(({after, key}) => [key, after]))
+    const guard = new PoolGuard(this.pve, importWrites(guest, values), waitOptions)
+    if (waitOptions.detach === true) {
+      await guard.leaveUnwatched()
+      return ok({...done, upid})
+    }
+
+    const task = await guard.waitOk(upid, `configuration of ${guestLabel(guest)}`)
     if (task.isErr()) return err(task.error)
     return this.report(guest, {...done, task: task.value}, changes)
   }

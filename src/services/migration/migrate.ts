@@ -28,12 +28,12 @@ import {PlacementFactsService} from '../placement/facts.js'
 import {ReachCheck} from '../placement/reach.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {PoolGuard, type WrittenVolume} from '../storage/pool-guard.js'
 
 /** How long HA may take to start a requested migration (docs/proxmox/cluster.md, "High availability"). */
 const HA_GRACE_MS = 90_000
@@ -62,6 +62,8 @@ interface MoveCandidate {
   readonly check: MigrationCheck
   /** Why the guest cannot be migrated with these options. */
   readonly refusal?: Failure
+  /** The volumes that are written on the target. */
+  readonly copies?: readonly WrittenVolume[]
 }
 
 function withTargetHint(failed: Failure): Failure {
@@ -80,7 +82,6 @@ function cannotLeave(guest: Guest): Failure {
 /** Migrates guests: checks the preconditions, and verifies the result. */
 export class MigrateService extends Service {
   private readonly migrations = this.pve.repository(MigrateRepository)
-  private readonly tasks = this.pve.service(TaskService)
   private readonly facts = this.pve.service(PlacementFactsService)
   private readonly releases = this.pve.service(ReleaseGate)
 
@@ -115,10 +116,10 @@ export class MigrateService extends Service {
             return this.haRefusal(now, resources, request)
               .andThen((found) =>
                 found === undefined
-                  ? this.copyObstacle(now, {...check, running}, resources, request)
-                  : okAsync<Failure | undefined, Failure>(found),
+                  ? this.checkCopies(now, {...check, running}, resources, request)
+                  : okAsync({refusal: found}),
               )
-              .map((found): MoveCandidate => ({guest: now, running, check, ...defined({refusal: found})}))
+              .map((found): MoveCandidate => ({guest: now, running, check, ...found}))
           })
         }),
       )
@@ -168,7 +169,7 @@ export class MigrateService extends Service {
     request: MoveRequest,
     waitOptions: ApplyOptions,
   ): Promise<Result<MovedGuest, Failure>> {
-    const {guest, running} = candidate
+    const {copies = [], guest, running} = candidate
     const {target} = request
     const what = `move of ${guestLabel(guest)} to ${target}`
     const sent = await startTask(
@@ -179,15 +180,20 @@ export class MigrateService extends Service {
     )
     if (sent.isErr()) return err(sent.error)
     const mode = moveModeOf(guest.type, running)
+    const guard = new PoolGuard(this.pve, {node: target, type: guest.type, volumes: copies}, waitOptions)
+    // The task of an HA guest only queues the migration.
+    const isQueued = sent.value.split(':')[5] === 'hamigrate'
+    if (isQueued || waitOptions.detach === true) await guard.leaveUnwatched()
     if (waitOptions.detach === true)
       return ok({...changeOf(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
     waitOptions.onStep?.({text: what})
-    const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
+    const ended = await guard.waitOk(sent.value, what)
     if (ended.isErr()) return err(ended.error)
-    const arrived =
-      sent.value.split(':')[5] === 'hamigrate'
-        ? await this.arrival(candidate, target, what, sent.value, waitOptions)
-        : await this.verifyOnTarget(guest, target, what)
+    const arrived = isQueued
+      ? await this.arrival(candidate, target, what, sent.value, waitOptions)
+      : await this.verifyOnTarget(guest, target, what)
+    const filled = isQueued && arrived.isOk() ? await guard.checkAfter(what) : undefined
+    if (filled !== undefined) return err(filled)
     return arrived.asyncAndThen((now) => this.settled(now, candidate, ended.value, mode))
   }
 
@@ -267,27 +273,27 @@ export class MigrateService extends Service {
   }
 
   /**
-   * Obstacles that Proxmox VE only reports after the migration has started: volumes that cannot be copied with their snapshots,
-   * directories of the node, full storages.
+   * Lists the volumes to copy. Refuses what Proxmox VE only reports after the migration has started: volumes that cannot
+   * be copied with their snapshots, directories of the node, full storages.
    */
-  private copyObstacle(
+  private checkCopies(
     guest: Guest,
     {localDisks, running}: MigrationCheck,
     {guests, nodes, storages}: ClusterResources,
     {overcommit, storageMap, target}: MoveRequest,
-  ): ResultAsync<Failure | undefined, Failure> {
-    if (guest.type === 'qemu' && localDisks.length === 0) return okAsync(undefined)
+  ): ResultAsync<Pick<MoveCandidate, 'copies' | 'refusal'>, Failure> {
+    if (guest.type === 'qemu' && localDisks.length === 0) return okAsync({})
     return this.guests.config(guest).map(async (config) => {
       const needs = guestNeeds(guest.type, config)
       const [mount] = guest.type === 'lxc' ? needs.pins.filter((pin) => pin.startsWith('mp')) : []
       if (mount !== undefined) {
         const remedy = 'Remove it from the configuration, or set shared=1 if it exists on all nodes'
-        return cannotMove(guest, target, {reason: mount, remedy})
+        return {refusal: cannotMove(guest, target, {reason: mount, remedy})}
       }
 
       const index = new PlaceIndex({guests, nodes, storages, rules: NO_HA_RULES})
       const replicas = await this.facts.replicaNodes([guest], {storages})
-      if (replicas.isErr()) return replicas.error
+      if (replicas.isErr()) return {refusal: replicas.error}
       const replicaNodes = replicas.value.get(guest.vmid) ?? []
       const moving = {...guest, needs, replicaNodes, status: running ? ('running' as const) : ('stopped' as const)}
       const tie = snapshotMigrationBlocker(moving, index, target)
@@ -296,7 +302,7 @@ export class MigrateService extends Service {
         const remedy = canMoveStopped
           ? `Shut it down first. Only ZFS disks that are replicated to ${target} move live with snapshots`
           : `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
-        return cannotMove(guest, target, {reason: tie, remedy})
+        return {refusal: cannotMove(guest, target, {reason: tie, remedy})}
       }
 
       // A migration deletes the local volumes on the source node.
@@ -304,7 +310,7 @@ export class MigrateService extends Service {
       const exclusive = await this.pve
         .service(VolumeUseService)
         .requireExclusive(guest, local, `migrate ${guestLabel(guest)}`)
-      if (exclusive.isErr()) return exclusive.error
+      if (exclusive.isErr()) return {refusal: exclusive.error}
 
       const {all = '1', from} = parseStorageMap([storageMap ?? '1']).unwrapOr<StorageMap>({from: new Map()})
       const copies = copiedDisks(moving, target, index, PLACEMENT_POLICY).map(({bytes, to}) => ({
@@ -313,7 +319,8 @@ export class MigrateService extends Service {
         // Only a live migration allocates new disks. Otherwise, ZFS sends a volume with the reservation that it has.
         ...(running && guest.type === 'qemu' && {content: 'images'}),
       }))
-      return this.pve.service(ReachCheck).shortage(target, {storages: copies, ...defined({overcommit})})
+      const refusal = await this.pve.service(ReachCheck).shortage(target, {storages: copies, ...defined({overcommit})})
+      return defined({copies, refusal})
     })
   }
 

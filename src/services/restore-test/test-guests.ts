@@ -62,7 +62,7 @@ export interface TestGuestRequest extends Partial<Pick<RestoreRequest, 'node' | 
   readonly full?: boolean
 }
 
-export interface TestGuestPlan extends Pick<Fit, 'lessMemory' | 'tightStorages'> {
+export interface TestGuestPlan extends Pick<Fit, 'lessMemory'> {
   readonly prepared: PreparedRestore
   /** The settings that are removed to isolate the guest. */
   readonly removed: readonly string[]
@@ -168,7 +168,7 @@ export class TestGuests extends Service {
     })
     if (fit.isErr()) return err(fit.error)
 
-    const {lessMemory, plan, tightStorages} = fit.value
+    const {lessMemory, plan} = fit.value
     const {prepared} = plan
     const removed = passthroughKeys(type, saved)
     const rootOnly = removed.filter((key) => ROOT_ONLY.test(key))
@@ -214,7 +214,6 @@ export class TestGuests extends Service {
       removed: [...removed, ...isoDrives(type, saved)],
       lacks: [...lacks],
       lessMemory,
-      tightStorages,
       restore: (options = this.access.waitOptions()) => new ResultAsync(restore(options)),
     })
   }

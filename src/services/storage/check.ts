@@ -26,9 +26,6 @@ export interface SpaceNeed {
   readonly overcommit?: boolean
 }
 
-/** Storages that allocate the full size of a volume at once. */
-const THICK: ReadonlySet<string> = new Set(['iscsi', 'lvm'])
-
 const CONTENT_NOUNS = dictionary<string>({
   backup: 'backups',
   images: 'disks of VMs (images)',
@@ -169,6 +166,11 @@ function fits(
   return full === undefined ? ok(state) : err(full)
 }
 
+/** True if a storage allocates the full size of a volume at once, so that later writes cannot fill it. */
+export function isThick({type}: Pick<StorageState, 'type'>): boolean {
+  return type === 'iscsi' || type === 'lvm'
+}
+
 /** `no-capacity` if a new volume does not fit; `overcommit` allows it on a thin storage. */
 export function insufficientSpace(
   {freeBytes: free, storage, type}: StorageState,
@@ -176,7 +178,7 @@ export function insufficientSpace(
   bytes: number,
   overcommit = false,
 ): Failure | undefined {
-  const thin = !THICK.has(type)
+  const thin = !isThick({type})
   if (free === undefined || bytes <= free || (overcommit && thin && free > 0)) return undefined
   return failure(
     'no-capacity',

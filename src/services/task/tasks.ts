@@ -46,6 +46,8 @@ interface TaskObserver {
   readonly stepOf?: (lines: readonly string[]) => Step | undefined
   /** Called after each poll; a failure ends the wait. @param silent the state could not be read */
   readonly onPoll?: (silent: boolean) => PromiseLike<Failure | undefined>
+  /** Called before each pause, also the first. Returns the longest pause in ms that it allows. */
+  readonly whileRunning?: () => Promise<number>
 }
 
 /** Waits for tasks, reads their logs and stops them. */
@@ -59,7 +61,7 @@ export class TaskService extends Service {
     upidText: string,
     what: string,
     waitOptions: WaitOptions,
-    {onPoll, stepOf = (lines) => stepFrom(what, lines)}: TaskObserver = {},
+    {onPoll, stepOf = (lines) => stepFrom(what, lines), whileRunning}: TaskObserver = {},
   ): ResultAsync<TaskReport, Failure> {
     return this.steps(async function* () {
       const upid = yield* readUpid(upidText)
@@ -70,8 +72,12 @@ export class TaskService extends Service {
       waitOptions.onTask?.(upidText)
       if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
       for (let attempt = 0; ; attempt++) {
+        const maxPauseMs = (await whileRunning?.()) ?? Infinity
         const left = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
-        await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
+        await this.clock.sleep(
+          Math.min(this.pauseMs(waitOptions, attempt, started), left, maxPauseMs),
+          waitOptions.signal,
+        )
         const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
         if (waitFailure?.kind === 'interrupted') return err(waitFailure)
         const status = await this.taskList.status(upid)
@@ -104,10 +110,18 @@ export class TaskService extends Service {
     })
   }
 
-  /** Like `wait`, but a failed task is a failure, with the last lines of its log. */
-  waitOk(upidText: string, what: string, waitOptions: WaitOptions): ResultAsync<TaskReport, Failure> {
+  /**
+   * Like `wait`, but a failed task is a failure, with the last lines of its log. For a task that copies disks, use
+   * `PoolGuard`.
+   */
+  waitOk(
+    upidText: string,
+    what: string,
+    waitOptions: WaitOptions,
+    observer?: TaskObserver,
+  ): ResultAsync<TaskReport, Failure> {
     return this.steps(async function* () {
-      const report = yield* this.wait(upidText, what, waitOptions)
+      const report = yield* this.wait(upidText, what, waitOptions, observer)
       if (report.outcome !== 'failed') return ok(report)
       const lines = await this.log(report.upid).unwrapOr([])
       const {taskFailure} = await import('./causes.js')

@@ -114,7 +114,7 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
     await leave(3)
     const [docker] = await testing
     expect(docker?.result).to.equal('skipped')
-    expect(docker?.reason).to.contain('the test was stopped')
+    expect(docker?.reason).to.contain('was stopped: storage "local-lvm"')
     expect(lab.state().guests).to.have.length(15)
   })
 })

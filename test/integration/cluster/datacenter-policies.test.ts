@@ -59,7 +59,14 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     }
 
     await setOptions({'next-id': 'lower=500,enforce=1,unique=1'})
-    const request = {type: 'qemu', name: 'new', parameters: {}, vmidsOn: () => ({first: 500, last: 510})} as const
+    const writes = {node: 'pve1', type: 'qemu', volumes: []} as const
+    const request = {
+      type: 'qemu',
+      name: 'new',
+      parameters: {},
+      writes,
+      vmidsOn: () => ({first: 500, last: 510}),
+    } as const
     const created = await pve.service(NewGuestService).submit(createTask(pve, request, 'pve1'), NO_DEADLINE)
     expect(created._unsafeUnwrap().vmid).to.equal(502)
     expect((await pve.service(VmidPicker).pick(new Set()))._unsafeUnwrap()).to.equal(503)

@@ -161,7 +161,7 @@ export interface RestorePlan {
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
   readonly missingEntries?: readonly FileEntry[]
-  /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
+  /** The confirmation prompt, if the restore overwrites data or may not fit. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }
 

@@ -11,10 +11,9 @@ import {BackupInventoryService} from '../../../services/backup/find.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
 import {DeleteService} from '../../../services/guest/delete.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {TaskService} from '../../../services/task/tasks.js'
 import {unreadable} from '../../core/drivers/payload.js'
 import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
-import type {Attempt} from './restore-guest.js'
+import {followRestore, type Attempt} from './restore-guest.js'
 
 /** Fails with `vmid-conflict` if a guest has the VMID. */
 export function checkVmidFree(pve: Pve, vmid: number): ResultAsync<void, Failure> {
@@ -43,10 +42,16 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
       .repository(TaskRepository)
       .list(node, {vmid, type: type === 'qemu' ? 'qmrestore' : 'vzrestore'})
     const own = before && tasks.find(({upid}) => !before.tasks.includes(upid))
-    const ended = own && (yield* pve.service(TaskService).wait(own.upid, 'the interrupted restore', options))
+    const ended = own && (await followRestore(attempt, own.upid))
     const guest: Guest = {vmid, type, node, status: 'stopped', template: false, tags: []}
-    if (ended?.outcome === 'failed') yield* deleteRemains(attempt, guest)
-    const isRestored = ended !== undefined && ended.outcome !== 'failed'
+    if (ended?.isErr() === true) {
+      // Without an exit status, the task has not failed: it is still running, or it has filled the pool.
+      if (ended.error.details?.['exitStatus'] === undefined) return err(ended.error)
+      yield* deleteRemains(attempt, guest)
+    }
+
+    const task = ended?.unwrapOr(undefined)
+    const isRestored = task !== undefined
 
     const archive = yield* pve.service(BackupInventoryService).find(volume)
     const savedConfig = yield* pve.repository(BackupRepository).config(archive.node, volume)
@@ -70,7 +75,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
       recovery: {without},
       ssh,
       testRecord,
-      ...(isRestored && {done: {task: ended, guest}}),
+      ...(isRestored && {done: {task, guest}}),
     })
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true

@@ -3,7 +3,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import type {TaskSummary} from '../../../domain/task/task.js'
+import type {TaskReport, TaskSummary} from '../../../domain/task/task.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -16,6 +16,8 @@ import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {TaskService} from '../../../services/task/tasks.js'
 import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../core/drivers/restorer.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
+import {PoolGuard} from '../../../services/storage/pool-guard.js'
+import {readUpid} from '../../../domain/task/upid.js'
 
 interface GuestChoice
   extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'testRecord'> {
@@ -103,7 +105,8 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
 
     // The Proxmox restore task of an interrupted attempt may still be running on the node.
     if (!inPlace && task !== undefined) {
-      const ended = await pve.service(TaskService).waitOk(task, 'the interrupted restore', options)
+      const ended = await followRestore(attempt, task)
+      if (ended.isErr() && ended.error.kind === 'no-capacity') return err(ended.error)
       if (ended.isOk()) {
         const type = task.includes(':qmrestore:') ? 'qemu' : 'lxc'
         const created = yield* guests.find(type, `vmid=${Number(task.split(':')[6])}`)
@@ -127,7 +130,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
   const {context, options, pve, request, service, ssh, testRecord, volume} = attempt
   const recorded = context.progress.before
   return safeTry(async function* () {
-    if (recorded !== undefined) yield* waitForTasks(attempt, guest)
+    if (recorded !== undefined) yield* waitForTasks(attempt, guest, recorded)
     const tasks = yield* restoreTasks(pve, guest)
     const before = recorded ?? {wasRunning: guest.status === 'running', tasks: tasks.map(({upid}) => upid)}
     const isNew = ({upid}: TaskSummary): boolean => !before.tasks.includes(upid)
@@ -180,12 +183,31 @@ function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: Origina
 }
 
 /** Waits for the guest's running Proxmox tasks, which an interrupted restore may have left behind. */
-function waitForTasks({options, pve}: Attempt, guest: Guest): ResultAsync<void, Failure> {
+function waitForTasks(attempt: Attempt, guest: Guest, before: OriginalState): ResultAsync<void, Failure> {
+  const {options, pve} = attempt
   return safeTry(async function* () {
     const tasks = yield* pve.repository(TaskRepository).list(guest.node, {vmid: guest.vmid})
-    for (const {upid} of tasks.filter(({state}) => state === 'running'))
-      yield* pve.service(TaskService).wait(upid, `task of ${guestLabel(guest)}`, options)
+    const restores = tasks.filter(({type, upid}) => type.endsWith('restore') && !before.tasks.includes(upid))
+    // A restore after a failed one may be putting the safety copy back.
+    const mayBeRollback = restores.some(({state}) => state === 'failed')
+    for (const task of tasks.filter(({state}) => state === 'running')) {
+      if (restores.includes(task) && !mayBeRollback) {
+        const ended = await followRestore(attempt, task.upid)
+        if (ended.isErr() && ended.error.kind === 'no-capacity') return err(ended.error)
+      }
+
+      yield* pve.service(TaskService).wait(task.upid, `task of ${guestLabel(guest)}`, options)
+    }
+
     return ok()
+  })
+}
+
+/** Waits for the restore task of an interrupted attempt. Fails like `PoolGuard.waitOk`. */
+export function followRestore({options, pve}: Attempt, upid: string): ResultAsync<TaskReport, Failure> {
+  return readUpid(upid).asyncAndThen(({id, node, type}) => {
+    const guard = new PoolGuard(pve, {node, type: type === 'qmrestore' ? 'qemu' : 'lxc', volumes: 'unknown'}, options)
+    return guard.waitOk(upid, `the interrupted restore of VMID ${id}`)
   })
 }
 

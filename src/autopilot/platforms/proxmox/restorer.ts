@@ -4,7 +4,7 @@ import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {settingNames} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
-import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {uidOf} from '../../../domain/guest/identity.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -12,7 +12,13 @@ import {otherGuestWarning} from '../../../services/backup/in-place.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
-import {restoredText, restoreSteps, rootSteps, stopStep} from '../../../services/backup/restore-text.js'
+import {
+  restoredText,
+  restoreQuestion,
+  restoreSteps,
+  rootSteps,
+  stopStep,
+} from '../../../services/backup/restore-text.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {
   RestoreContext,
@@ -35,6 +41,7 @@ import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
+import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -91,7 +98,12 @@ function plan(
         isCheckedLater: request.isResumed,
         ssh: restoreShell(autopilot, service),
       })
-      return ok({preview, text: restoreSteps(prepared), warnings, ...confirmationFor(prepared.target)})
+      return ok({
+        preview,
+        text: restoreSteps(prepared),
+        warnings,
+        ...defined({confirmation: restoreQuestion(prepared)}),
+      })
     }
 
     yield* await checkUploadEnabled(autopilot, service)
@@ -111,7 +123,8 @@ function plan(
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
     const warnings = overwritten === undefined ? [] : await identityWarnings(pve, overwritten, backup)
-    return ok({preview: choice, text, warnings, ...confirmationFor(overwritten)})
+    const confirmation = overwritten && restoreQuestion({target: overwritten})
+    return ok({preview: choice, text, warnings, ...defined({confirmation})})
   })
 }
 
@@ -164,10 +177,6 @@ function checkRootEnabled(autopilot: Autopilot, service: ServiceSettings): Retur
   return checkEnabled(autopilot, 'restore_as_root', service, 'use root for')
 }
 
-function confirmationFor(guest: Guest | undefined): Pick<RestorePlan, 'confirmation'> {
-  return guest === undefined ? {} : {confirmation: {question: `Overwrite ${guestLabel(guest)}?`, name: nameOf(guest)}}
-}
-
 function restore(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -196,12 +205,17 @@ function restore(
       if (RESTORE_TASK.test(task)) context.onTask(task)
     })
     await identifyCluster(pve, autopilot.testRecord)
+    let {before} = progress
+    const onProgress: RestoreContext['onProgress'] = (recorded) => {
+      before = recorded.before ?? before
+      context.onProgress(recorded)
+    }
     const attempt = {
       pve,
       service,
       volume,
       request,
-      context,
+      context: {...context, onProgress},
       options,
       pool,
       // An uploaded archive is temporary, and says nothing about the backups on the cluster's storages.
@@ -210,6 +224,9 @@ function restore(
     }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
+    // The task may have ended with OK, so the next attempt must not take it for a finished restore.
+    if (restored.isErr() && hasFilledPool(restored.error) && before !== undefined)
+      onProgress({before: {...before, tasks: before.tasks.concat(restored.error.upid ?? []), isPartial: true}})
     if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})
     // Keep the uploaded archive if the restore can still be resumed.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {

@@ -9,10 +9,9 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
-import {restoredText, restoreSteps} from '../../../services/backup/restore-text.js'
+import {restoredText, restoreQuestion, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
-import {nameOf, guestLabel} from '../../../domain/guest.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
@@ -32,6 +31,8 @@ export default class BackupRestore extends BaseCommand {
 Restoring as a new guest never affects the original. The new one gets its own MAC addresses. By default, it has its network disconnected, has no bind mounts, and does not start at boot.
 
 An in-place restore overwrites the guest and deletes its snapshots. If it is running, add --stop. The command first makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete one. If the restore task fails, the command puts the copy back and exits with code 11, or with code 12 if that fails too. If the copy can only go to the Proxmox Backup Server that holds the backup, that backup must have passed a full test within the last day.
+
+On a thin storage, the restore is stopped before the storage is full. If the data may not fit, the command asks first.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
@@ -108,7 +109,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))
-    const {target} = plan.prepared
+    const confirmation = restoreQuestion(plan.prepared)
     const preview = {...plan.preview, source: withCreatedAt(plan.preview.source)}
     const result = await runChange(
       this,
@@ -118,10 +119,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
         planned: () => restoreSteps(plan.prepared),
         done: (restored) => this.hints.inText(restoredText(restored)),
         progress: `restore ${plan.preview.source.volume}`,
-        ...(target !== undefined && {
-          question: `Overwrite ${guestLabel(target)}?`,
-          answer: nameOf(target),
-        }),
+        ...defined({question: confirmation?.question, answer: confirmation?.name}),
       },
     )
     if ('safetyCopy' in result && result.safetyCopy !== undefined)

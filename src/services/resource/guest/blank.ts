@@ -100,7 +100,8 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
         : {unprivileged: '1', ...values, ostype: 'unmanaged', ostemplate: yield* uploadEmptyArchive(pve, node, wait)}
     const mark = {unfinished: {template: [], devices: [], isBlank: true}, handover: {set}}
     const request = {type, name: textOf(settings[nameKey(type)]), ...defined({vmid: vmidIn(id)}), parameters, ...mark}
-    const created = await pve.service(NewGuestService).submit(createTask(pve, request, node), wait)
+    const task = createTask(pve, {...request, writes: {node, type, volumes: []}}, node)
+    const created = await pve.service(NewGuestService).submit(task, wait)
     if (created.isOk()) return ok(created.value.vmid)
     // After other failures, the task may still need the archive.
     if (type === 'lxc' && (created.error.upid === undefined || created.error.kind === 'task-failed'))

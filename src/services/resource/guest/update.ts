@@ -15,11 +15,11 @@ import {Secret} from '../../../domain/text/secret.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import {ConfigRepository} from '../../../repositories/guest/config.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
-import {TaskService} from '../../task/tasks.js'
 import {TemplateService} from '../../template/convert.js'
 import type {Comparer, WriteContext} from '../kind.js'
 import {requireGuest} from './lookup.js'
 import {guestComparer, readState} from './read.js'
+import {PoolGuard, type WrittenVolume} from '../../storage/pool-guard.js'
 
 type Context = Pick<WriteContext, 'reader' | 'undoOf' | 'wait'>
 
@@ -135,7 +135,7 @@ function moveAndGrow(
       const usual = defaultDiskFormat(storages.find((other) => other.storage === storage)?.type)
       const format = guest.type === 'qemu' && key !== 'tpmstate0' ? (disk?.format ?? usual) : undefined
       const options = {storage, deleteSource: false, ...defined({format, digest: digestOf(state)})}
-      state = yield* finished(configs.move(guest, key, options), `move ${key}`, guest, context)
+      state = yield* finished(configs.move(guest, key, options), `move ${key}`, guest, context, [{storage}])
     }
 
     const {growTo} = diskChange(key, state.settings, wanted)
@@ -187,10 +187,12 @@ function finished(
   what: string,
   guest: Guest,
   {reader, wait}: Context,
+  volumes: readonly WrittenVolume[] = [],
 ): ResultAsync<GuestState, Failure> {
   return safeTry(async function* () {
     const upid = yield* sent
-    if (upid !== undefined) yield* reader.pve.service(TaskService).waitOk(upid, `${what} of ${guestLabel(guest)}`, wait)
+    const guard = new PoolGuard(reader.pve, {node: guest.node, type: guest.type, volumes}, wait)
+    if (upid !== undefined) yield* guard.waitOk(upid, `${what} of ${guestLabel(guest)}`)
     return readState(reader.fresh(), guest)
   })
 }

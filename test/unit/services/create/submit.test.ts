@@ -20,6 +20,7 @@ function request(more: Partial<NewGuestRequest> = {}): NewGuestRequest {
   return {
     type: 'qemu',
     name: 'web',
+    writes: {node: 'pve1', type: 'qemu', volumes: []},
     parameters: {name: 'web', smbios1: 'uuid=ours'},
     ...more,
   }

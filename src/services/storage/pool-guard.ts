@@ -1,0 +1,204 @@
+import {err, ok, type ResultAsync} from 'neverthrow'
+import {failure, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
+import type {GuestType} from '../../domain/guest.js'
+import {POOL_FILLED, PoolWatch} from '../../domain/storage/pool-watch.js'
+import type {TaskReport} from '../../domain/task/task.js'
+import {readUpid} from '../../domain/task/upid.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Pve} from '../../repositories/pve.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
+import {isThick} from './check.js'
+import {importTargets} from '../../domain/device/disks.js'
+
+/** A volume that a task fills with data. */
+export interface WrittenVolume {
+  readonly storage: string
+  /** Its full size; absent or 0 if that is unknown. */
+  readonly bytes?: number | undefined
+  /** The space to leave free, if it is more than usual. */
+  readonly reserveBytes?: number | undefined
+}
+
+/** What a task writes to the storages of one node. */
+export interface TaskWrites {
+  readonly node: string
+  readonly type: GuestType
+  /** `unknown` for the task of an earlier process. Every storage that loses space is then watched. */
+  readonly volumes: readonly WrittenVolume[] | 'unknown'
+  /** Set for a task that must run to its end. A full pool is still a failure. */
+  readonly neverStops?: boolean
+}
+
+/** What a task writes that sets these options of a guest. */
+export function importWrites(
+  {node, type}: Pick<TaskWrites, 'node' | 'type'>,
+  options: Readonly<Record<string, unknown>>,
+): TaskWrites {
+  return {node, type, volumes: importTargets(options).map((storage) => ({storage}))}
+}
+
+const RISK = 'If it fills up, all guests on it stop working'
+export const NO_SPACE_HINT = 'Free up space, or choose another storage. See: homelab proxmox storage list'
+
+/**
+ * Waits for one task that copies disks, and stops it before it fills a thin storage. Proxmox VE does not: the writes of
+ * all guests in the pool fail, and the task can still end with OK (docs/proxmox/backups.md, "Restoring to a thin pool").
+ */
+export class PoolGuard extends Service {
+  readonly #pools = new Map<string, PoolWatch>()
+  readonly #warnings = new Set<string>()
+  #nextReadMs = 0
+  /** Why the task was stopped. */
+  #shortage: {readonly storage: string; readonly freeBytes: number} | undefined
+
+  constructor(
+    pve: Pve,
+    private readonly writes: TaskWrites,
+    private readonly options: WaitOptions,
+  ) {
+    super(pve)
+    if (writes.volumes === 'unknown') return
+    for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
+      const diskBytes = volumes.reduce((sum, {bytes = 0}) => sum + bytes, 0)
+      this.#pools.set(storage, new PoolWatch(diskBytes, volumes[0]?.reserveBytes))
+    }
+  }
+
+  /**
+   * Like `TaskService.waitOk`. Also fails with `no-capacity` if the task had to be stopped, or if a pool became full;
+   * `hasFilledPool` tells the two apart. Warns if a pool cannot be read.
+   */
+  waitOk(upid: string, what: string): ResultAsync<TaskReport, Failure> {
+    return this.steps(async function* () {
+      const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
+        whileRunning: async () => {
+          if (this.clock.now() >= this.#nextReadMs) await this.#read()
+          await this.#stopIfNeeded(upid)
+          return Math.max(0, this.#nextReadMs - this.clock.now())
+        },
+      })
+      const failed = ended.isErr() ? ended.error : undefined
+      if (failed !== undefined && failed.details?.['exitStatus'] === undefined) {
+        // Restore tests stop their task themselves.
+        if (!this.#hasOwnReserve) this.#warnUnwatched()
+        return err(failed)
+      }
+
+      const filled = await this.checkAfter(what, failed)
+      if (filled !== undefined) return err({...filled, upid})
+      return ok(yield* ended.mapErr((cause) => this.#stoppedFailure(what, cause)))
+    })
+  }
+
+  /** For a task that the command does not follow: warns if its disks may not fit. */
+  async leaveUnwatched(): Promise<void> {
+    await this.#read()
+    this.#warnUnwatched()
+  }
+
+  get #hasOwnReserve(): boolean {
+    const {volumes} = this.writes
+    return volumes !== 'unknown' && volumes.some(({reserveBytes}) => reserveBytes !== undefined)
+  }
+
+  async #read(): Promise<void> {
+    const {node, type, volumes} = this.writes
+    this.#nextReadMs = Infinity
+    if (volumes !== 'unknown' && this.#pools.size === 0) return
+    const content = type === 'qemu' ? 'images' : 'rootdir'
+    const states = await this.pve.repository(NodeStorageRepository).list(node, [content]).unwrapOr([])
+    for (const state of states) {
+      if (isThick(state)) this.#pools.delete(state.storage)
+      else if (volumes === 'unknown' && !this.#pools.has(state.storage))
+        this.#pools.set(state.storage, new PoolWatch(0))
+    }
+
+    const now = this.clock.now()
+    for (const [storage, pool] of this.#pools) {
+      // An inactive storage reports 0 for all figures.
+      const {freeBytes, totalBytes = 0} = states.find((state) => state.storage === storage) ?? {}
+      if (freeBytes !== undefined && totalBytes > 0) pool.add(freeBytes, now)
+      else if (volumes !== 'unknown' && this.options.signal?.aborted !== true)
+        this.#warn(
+          `could not read the free space of ${this.#label(storage)} during the task. Check that it is not full`,
+        )
+      this.#nextReadMs = Math.min(this.#nextReadMs, now + pool.intervalMs)
+    }
+  }
+
+  async #stopIfNeeded(upid: string): Promise<void> {
+    const found = [...this.#pools].find(([, pool]) => pool.needsStop)
+    if (found === undefined || this.#shortage !== undefined || this.writes.neverStops === true) return
+    const [storage, {freeBytes}] = found
+    const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
+    if (stopped.isOk()) this.#shortage = {storage, freeBytes}
+    else {
+      const text = `${this.#label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
+      // Warnings are printed when the command ends, which is too late for this one.
+      this.#warn(text, this.options.onNote)
+    }
+  }
+
+  /**
+   * Returns `no-capacity` if a pool is full after a task, or was full during it. `waitOk` includes this check.
+   * @param failed the failure of the task itself
+   */
+  async checkAfter(what: string, failed?: Failure): Promise<Failure | undefined> {
+    await this.#read()
+    for (const [storage, {freeBytes, hasFilled}] of this.#pools) {
+      const isFull = freeBytes === 0 && this.writes.volumes !== 'unknown'
+      if (!isFull && !hasFilled) continue
+      const cause = `${this.#label(storage)} ran out of space`
+      const others = 'Other guests on that storage may have lost writes'
+      // A failed task has deleted its volumes, so the guest can still be rolled back.
+      if (freeBytes > 0 && failed !== undefined) {
+        this.#warn(`${cause}. ${others}`)
+        this.#shortage ??= {storage, freeBytes: 0}
+        continue
+      }
+
+      return failure('no-capacity', `${what} failed: ${cause}, so the new disks may be damaged`, {
+        ...(failed?.taskLog !== undefined && {taskLog: failed.taskLog}),
+        hint: `Free up space now. ${others}`,
+        details: {...failed?.details, reason: POOL_FILLED, storage},
+      })
+    }
+
+    return undefined
+  }
+
+  /** Replaces the error of a stopped task. Its log is dropped, because a cut stream reads like a damaged backup. */
+  #stoppedFailure(what: string, failed: Failure): Failure {
+    if (this.#shortage === undefined) return failed
+    const {freeBytes, storage} = this.#shortage
+    const {details, taskLog: _log, ...rest} = failed
+    return {
+      ...rest,
+      kind: 'no-capacity',
+      message: `${what} was stopped: ${this.#label(storage)} had only ${formatSize(freeBytes)} free`,
+      hint: NO_SPACE_HINT,
+      details: {...details, reason: 'storage-full', storage, freeBytes},
+    }
+  }
+
+  #warnUnwatched(): void {
+    for (const [storage, {freeBytes, isTight}] of this.#pools) {
+      if (!isTight) continue
+      const state = `${this.#label(storage)} has ${formatSize(freeBytes)} free`
+      this.#warn(`${state}, and is not watched while the task continues. ${RISK}`)
+    }
+  }
+
+  #warn(text: string, show = this.options.onWarning): void {
+    if (!this.#warnings.has(text)) show?.(text)
+    this.#warnings.add(text)
+  }
+
+  #label(storage: string): string {
+    return `storage "${storage}" on ${this.writes.node}`
+  }
+}

@@ -1,0 +1,186 @@
+import {expect} from 'chai'
+import {GIB} from '../../../src/domain/units.js'
+import {ThinPoolLab} from './thin-pool-lab.js'
+
+interface Route {
+  readonly line: string
+  /** The guest that needs a backup. */
+  readonly backup?: string
+  /** A command to run first. */
+  readonly given?: string
+  readonly pool?: {readonly node?: string; readonly storage?: string}
+  /** GiB that the route needs in addition to the usual data and reserve. */
+  readonly moreGib?: number
+  /** The exit code in a pool that is too small. Default: 8. */
+  readonly exitCode?: number
+}
+
+const COPY = 'backup restore files --as copy --vmid 777 --node pve1'
+const RECOVER = 'autopilot recover --storage nas --yes'
+
+/** Every way to copy disks into a pool. */
+const ROUTES: readonly Route[] = [
+  {line: COPY, backup: 'files'},
+  {line: 'backup restore shop --as copy --node pve1', backup: 'shop'},
+  {line: 'backup restore files --in-place --yes', backup: 'files', exitCode: 11},
+  {line: 'backup restore shop --in-place --yes', backup: 'shop', exitCode: 11},
+  {line: 'backup test shop --node pve1 --yes', backup: 'shop', moreGib: 4, exitCode: 9},
+  {line: 'autopilot restore shop --as copy', backup: 'shop', given: 'storage set thin --nodes pve1'},
+  {line: 'autopilot restore shop --in-place --yes', backup: 'shop', exitCode: 11},
+  {line: RECOVER, backup: 'shop', given: 'vm delete shop --yes', pool: {node: 'pve2'}, exitCode: 9},
+  {line: 'vm clone shop copy --overcommit'},
+  {line: 'lxc clone files copy --overcommit'},
+  {
+    line: 'vm create copy shop --node pve2 --overcommit',
+    given: 'api post /nodes/pve1/qemu/500/template',
+    pool: {node: 'pve2'},
+  },
+  {
+    line: 'vm import wiki --node pve1 --storage thin --bridge vmbr0 --unique --overcommit --yes',
+    given: 'storage add esxi esx --server 192.0.2.30 --username root --password-stdin --skip-cert-verification',
+    moreGib: 24,
+  },
+  {line: 'vm disk import db thin:vm-500-disk-0 --storage thin --overcommit'},
+  {line: 'vm config set db scsi5=thin:0,import-from=thin:vm-500-disk-0'},
+  {line: 'vm disk move shop scsi0 local-lvm --overcommit', pool: {storage: 'local-lvm'}},
+  {line: 'lxc disk move files rootfs local-lvm --overcommit', pool: {storage: 'local-lvm'}},
+  {line: 'vm migrate shop --to pve2 --overcommit', pool: {node: 'pve2'}},
+  {line: 'vm migrate shop --to pve2 --with-local-disks --overcommit', given: 'vm start shop', pool: {node: 'pve2'}},
+  {line: 'lxc migrate files --to pve2 --overcommit', pool: {node: 'pve2'}},
+]
+
+describe('tasks that write to a thin pool', () => {
+  let lab: ThinPoolLab
+
+  beforeEach(async () => (lab = await ThinPoolLab.start()))
+  afterEach(() => lab.stop())
+
+  for (const {backup, exitCode = 8, given, line, moreGib = 0, pool} of ROUTES) {
+    const prepare = async (freeGib: number): Promise<void> => {
+      if (backup !== undefined) await lab.backUp(backup)
+      if (given !== undefined) await lab.expectExit(0, given)
+      await lab.clock.sleep(20_000)
+      lab.leave(freeGib + moreGib, pool)
+    }
+
+    it(`${line} is stopped before it fills a pool that is too small`, async () => {
+      await prepare(3)
+      expect(await lab.expectExit(exitCode, line)).to.match(/was stopped: storage ".+" on pve. had only/)
+      expect(lab.minFreeBytes).to.be.above(0)
+      expect(lab.freeBytes, 'the space is free again').to.be.closeTo((3 + moreGib) * GIB, GIB / 4)
+    })
+
+    it(`${line} succeeds in a tight pool that suffices`, async () => {
+      await prepare(5.5)
+      await lab.expectExit(0, line)
+      expect(lab.minFreeBytes).to.be.within(GIB, (2 + moreGib) * GIB)
+    })
+  }
+
+  it('after Ctrl-C, the command warns, and the restore fills the pool and still ends with OK', async () => {
+    await lab.backUp('files')
+    lab.leave(3)
+    const running = lab.run(COPY)
+    lab.whenRestore(undefined, () => running.signal('SIGINT'))
+    expect((await running).stderr).to.contain('is not watched while the task continues')
+    await lab.clock.sleep(60_000)
+    expect([lab.freeBytes, lab.restores()]).to.deep.equal([0, ['OK']])
+  })
+
+  it('--no-wait warns only if the disks may not fit', async () => {
+    expect(await lab.expectExit(0, 'vm clone shop roomy --no-wait')).not.to.contain('not watched')
+    lab.leave(10)
+    expect(await lab.expectExit(0, 'lxc clone files tight --overcommit --no-wait')).to.contain('not watched')
+  })
+
+  it('a restore that fits alone is stopped if another task takes the space', async () => {
+    await lab.backUp('files')
+    lab.leave(20)
+    lab.whenRestore(undefined, () => lab.leave(3))
+    expect(await lab.expectExit(8, COPY)).to.contain('was stopped')
+    expect(lab.minFreeBytes).to.be.above(0)
+  })
+
+  for (const line of ['backup restore shop --as copy', 'autopilot restore shop --as copy']) {
+    it(`${line} needs --yes if the estimate does not fit`, async () => {
+      await lab.backUp('shop', 3.5)
+      await lab.expectExit(0, 'storage set thin --nodes pve1')
+      lab.leave(6)
+      expect(await lab.expectExit(2, line)).to.match(/need about 8 GiB[^]*--yes/)
+      expect(lab.restores()).to.deep.equal([])
+      await lab.expectExit(0, `${line} --yes`)
+    })
+  }
+
+  it('a VM is restored in place in a full pool, because its old disks make space', async () => {
+    await lab.backUp('shop', 2)
+    lab.editVolumes('thin', {used: 6 * GIB})
+    lab.leave(0)
+    expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).not.to.contain('need about')
+  })
+
+  it('a safety copy is put back although it uses the reserve', async () => {
+    await lab.backUp('shop')
+    lab.editVolumes('thin', {used: 3 * GIB})
+    lab.leave(0.25)
+    expect(await lab.expectExit(11, 'backup restore shop --in-place --yes')).to.contain('restored from its safety copy')
+  })
+
+  it('a pool that is full at the end fails a restore, and the printed command puts the safety copy back', async () => {
+    await lab.backUp('files')
+    await lab.expectExit(0, 'lxc start files')
+    lab.whenRestore('OK', () => lab.leave(0))
+    const output = await lab.expectExit(8, 'backup restore files --in-place --stop --yes')
+    expect(output).to.match(/files .* may be damaged/)
+    expect(output).not.to.contain('unchanged')
+    expect(lab.isRunning(600)).to.equal(false)
+
+    lab.leave(0.01)
+    await lab.expectExit(0, `${/previous state: homelab (.*)/.exec(output)?.[1]} --yes`)
+    expect(lab.isRunning(600)).to.equal(true)
+  })
+
+  it('the autopilot repeats a restore that filled the pool, although its task ended with OK', async () => {
+    await lab.backUp('shop')
+    lab.whenRestore('OK', () => lab.leave(0))
+    await lab.expectExit(8, 'autopilot restore shop --in-place --yes')
+    lab.leave(50)
+    await lab.expectExit(0, 'autopilot restore shop --in-place --yes')
+    expect(lab.restores()).to.deep.equal(['OK', 'OK'])
+  })
+
+  it('a second recovery does not accept a guest that filled the pool', async () => {
+    await lab.backUp('shop')
+    await lab.expectExit(0, 'vm delete shop --yes')
+    lab.whenRestore('OK', () => lab.leave(0, {node: 'pve2'}))
+    await lab.expectExit(9, RECOVER)
+    lab.leave(50, {node: 'pve2'})
+    await lab.expectExit(9, RECOVER)
+    expect(lab.isRunning(500)).to.equal(false)
+    await lab.expectExit(0, 'vm delete 500 --yes')
+    await lab.expectExit(0, RECOVER)
+  })
+
+  it('the autopilot watches the pool again when it resumes a restore', async () => {
+    await lab.backUp('shop')
+    lab.leave(3)
+    const running = lab.run('autopilot restore shop --in-place --yes')
+    lab.whenRestore(undefined, () => running.signal('SIGINT'))
+    await running
+    expect(await lab.expectExit(8, 'autopilot restore shop --in-place --yes')).to.contain('was stopped')
+    expect(lab.minFreeBytes).to.be.above(0)
+  })
+
+  it('a pool that cannot be read is a warning for a restore, and skips a test', async () => {
+    await lab.backUp('files')
+    await lab.cluster.simulator.faults.add({
+      kind: 'answer',
+      method: 'GET',
+      path: '/nodes/pve1/storage',
+      data: '[]',
+      times: 'always',
+    })
+    expect(await lab.expectExit(0, COPY)).to.contain('cannot be stopped before that storage is full')
+    expect(await lab.expectExit(9, 'backup test files --node pve1 --yes')).to.contain('cannot read the free space')
+  })
+})

@@ -211,12 +211,12 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
   })
 }
 
-/** Explains that a failed hotplug still changed the configuration, as a pending value. */
+/** Explains that a VM keeps the value of a failed hotplug as pending. A container saves nothing (seen on 9.2). */
 function pendingHint(path: string, fields: readonly (readonly [string, string])[]): string | undefined {
-  const keys = fields.flatMap(([name, text]) => (/^unable to hotplug |^hotplug problem/.test(text) ? [name] : []))
-  const [, type, vmid] = /^\/nodes\/[^/]+\/(qemu|lxc)\/(\d+)\/config$/.exec(path) ?? []
+  const keys = fields.flatMap(([name, text]) => (text.startsWith('hotplug problem') ? [name] : []))
+  const [, vmid] = /^\/nodes\/[^/]+\/qemu\/(\d+)\/config$/.exec(path) ?? []
   if (keys.length === 0 || vmid === undefined) return undefined
-  const revert = `homelab proxmox ${type === 'lxc' ? 'lxc' : 'vm'} config set ${vmid} --revert ${shellWord(keys.join(','))}`
+  const revert = `homelab proxmox vm config set ${vmid} --revert ${shellWord(keys.join(','))}`
   return `The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
 }
 

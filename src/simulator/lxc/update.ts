@@ -1,4 +1,7 @@
 import {checkLock, checkProtection, checkWritable, configDigest, loadGuest, withOptions} from '../guest/guests.js'
+import {parsePropertyString} from '../../domain/text/property-string.js'
+import {isAtLeast} from '../../schema/release.js'
+import {hasBridge} from '../guest/power.js'
 import {addUnused} from '../guest/snapshots.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {randomMac} from '../guest/mac-address.js'
@@ -50,13 +53,16 @@ export function updateContainer(call: Call): void {
   const result = guest.run
     ? applyPending(world, guest, pending, (key, value) => mayHotplug(guest.config, key, value) && touched.has(key))
     : applyPending(world, guest, pending, () => true)
+  const hasErrors = Object.keys(result.errors).length > 0
+  // Since November 2024, pve-container reports a failed hotplug before it writes the configuration.
+  if (hasErrors && guest.run && isAtLeast(world.release, '8.4')) paramError(result.errors)
   const {pending: _old, ...rest} = guest
   world.store.of('guests').put(vmid, {
     ...rest,
     config: asWritten(world, vmid, result.config),
     ...(Object.keys(result.pending).length > 0 && {pending: result.pending}),
   })
-  if (Object.keys(result.errors).length > 0) paramError(result.errors)
+  if (hasErrors) paramError(result.errors)
 }
 
 function checkNames({world}: Call, set: GuestConfig, remove: readonly string[], revert: readonly string[]): void {
@@ -172,7 +178,13 @@ function changed(
   key: string,
   value: number | string,
 ): GuestConfig {
-  if (/^net\d+$/.test(key)) return {...config, [key]: printNetwork(String(value), () => randomMac(world))}
+  if (/^net\d+$/.test(key)) {
+    const bridge = parsePropertyString(String(value)).get('bridge')
+    if (guest.run && bridge !== undefined && !hasBridge(world, guest.node, bridge))
+      die(`bridge '${bridge}' does not exist`)
+    return {...config, [key]: printNetwork(String(value), () => randomMac(world))}
+  }
+
   // `rootfs` is stored as it was sent, even with a wrong size; only `mpN` is checked against its volume
   if (!/^mp\d+$/.test(key)) return {...config, [key]: value}
   const mountPoint = parseMountPoint(key, value)

@@ -323,10 +323,16 @@ describe('failureFromRequest', () => {
         expect(kindOf(text), text).to.equal(kind)
     })
 
-    it('reports that a running guest has the change pending', () => {
+    it('reports the failed hotplug of a VM as pending', () => {
+      const errors = {net1: 'hotplug problem - error on hot-unplugging device'}
+      const failed = refused(400, 'Parameter verification failed.', errors, 'put', '/nodes/pve1/qemu/100/config')
+      expect(failed.hint).to.contain('homelab proxmox vm config set 100 --revert net1')
+    })
+
+    it('does not report the failed hotplug of a container as pending', () => {
       const errors = {mp0: 'unable to hotplug mp0: no free loop device'}
       const failed = refused(400, 'Parameter verification failed.', errors, 'put', '/nodes/pve1/lxc/200/config')
-      expect(failed.hint).to.contain('homelab proxmox lxc config set 200 --revert mp0')
+      expect(failed.hint).to.equal(undefined)
     })
 
     it("classifies all of Proxmox VE's invalid-value messages as usage errors", () => {

@@ -71,6 +71,16 @@ describe('simulated containers', () => {
       })
     })
 
+    it('a failed hotplug saves nothing of its request', async () => {
+      await create(200, {start: 1})
+      const before = await api.call('GET', '/nodes/pve1/lxc/200/pending')
+
+      const refusal = await api.failure('PUT', '/nodes/pve1/lxc/200/config', {net1: 'name=eth1,bridge=vmbr99', swap: 1})
+
+      expect(refusal).to.match(/^400 /)
+      expect(await api.call('GET', '/nodes/pve1/lxc/200/pending')).to.deep.equal(before)
+    })
+
     it('locks the source of a clone for its whole run', async () => {
       await create(200)
       const upid = (await api.call('POST', '/nodes/pve1/lxc/200/clone', {newid: 201})) as string

@@ -5,9 +5,10 @@ import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {hasRoom} from '../storage/files.js'
+import {checkLeftoverSnapshot} from '../storage/stray-snapshots.js'
 import {findVolume, volumeSupports} from '../storage/volumes.js'
 import {archiveName, isServer, measure, newArchive, type ArchiveTarget} from './archive.js'
-import {failForSpace} from './full-storage.js'
+import {checkRootSquash, failForSpace} from './write-failures.js'
 import {guestVolumes, type GuestVolume} from './guest-volumes.js'
 import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
 import {duration, logTime} from './local-time.js'
@@ -155,12 +156,19 @@ async function writeArchive(
   const {storage} = destination
   const ctime = freeTime(dump, guest)
   const {path} = archiveName(dump, guest, ctime)
-  if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: create storage snapshot 'vzdump'")
+  if (guest.type === 'lxc' && isRunning && mode === 'snapshot') {
+    task.log("INFO: create storage snapshot 'vzdump'")
+    for (const {volid, included} of guestVolumes(guest)) {
+      if (included) checkLeftoverSnapshot(world, guest.vmid, volid, task)
+    }
+  }
+
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') {
     task.log('INFO: suspending guest')
   }
 
   task.log(`INFO: creating ${isServer(destination) ? 'Proxmox Backup Server' : 'vzdump'} archive '${path}'`)
+  if (storage) checkRootSquash(world, task, guest, storage.storage, path)
   const data = disks.reduce((sum, disk) => sum + disk.data, 0)
   if (guest.type === 'qemu') await saveDisks(dump, disks, guest)
   else await saveFiles(dump, data)

@@ -3,7 +3,7 @@ import {randomBytes} from 'node:crypto'
 import {AGENT_COMMANDS} from '../qemu/agent/commands.js'
 import {Figures, isEnabledOn, isShared} from '../views/node-figures.js'
 import {type ClusterFault, FaultError} from './fault.js'
-import {bringOnline, hang, mount, takeOffline, unmount} from './storage-faults.js'
+import {bringOnline, hang, mount, storageOfType, takeOffline, unmount} from './storage-faults.js'
 
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -49,9 +49,16 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       break
     }
 
-    // the update job checks for this fault itself
+    // rollbacks, backups and updates check for these faults themselves
+    case 'foreign-snapshot':
+    case 'leftover-snapshot':
     case 'bad-update': {
       guestOf(world, fault.vmid)
+      break
+    }
+
+    case 'root-squash': {
+      storageOfType(world, fault.storage, ['nfs'])
       break
     }
 
@@ -124,6 +131,9 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
     case 'agent-refusal':
     case 'cloud-init-hang':
     case 'install-fail':
+    case 'foreign-snapshot':
+    case 'leftover-snapshot':
+    case 'root-squash':
     case 'bad-update': {
       break
     }

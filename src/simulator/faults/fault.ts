@@ -60,6 +60,12 @@ export type ClusterFault =
   | {readonly kind: 'agent-refusal'; readonly vmid: number; readonly command: string; readonly text?: string}
   /** The next package update breaks a guest, until it is rolled back or restored. */
   | {readonly kind: 'bad-update'; readonly vmid: number}
+  /** Another tool has taken the newest snapshot of the guest's ZFS volumes, which blocks rollbacks. */
+  | {readonly kind: 'foreign-snapshot'; readonly vmid: number}
+  /** The LVM-thin snapshot of an earlier backup still exists, which fails a container's backups in snapshot mode. */
+  | {readonly kind: 'leftover-snapshot'; readonly vmid: number}
+  /** An NFS export has `root_squash` and mode 770, which fails the backups of unprivileged containers. */
+  | {readonly kind: 'root-squash'; readonly storage: string}
   /** Cloud-init cannot install packages, or never finishes, in VMs that start from now on. The VM need not exist yet. */
   | {readonly kind: 'cloud-init-hang' | 'install-fail'; readonly vmid?: number}
   /** A full storage, on all nodes that have it or on one. */

@@ -82,7 +82,8 @@ export function verifyBackups(world: World, id: string): void {
   }
 }
 
-function storageOfType(world: World, id: string, types: readonly string[]): StorageRecord {
+/** Finds the storage of a fault. @throws FaultError if it is missing, or has another type */
+export function storageOfType(world: World, id: string, types: readonly string[]): StorageRecord {
   const storage = world.store.of('storages').get(id)
   if (!storage) throw new FaultError('not-found', `there is no storage ${id}`)
   if (!types.includes(storage.type))

@@ -15,6 +15,7 @@ import {die, errorText} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {allocateVolume} from '../storage/allocate.js'
 import {createdLogLines} from '../storage/volume-path.js'
+import {checkForeignSnapshot} from '../storage/stray-snapshots.js'
 import {findVolume, freeVolume, storageConfig, volumeSupports} from '../storage/volumes.js'
 import {storageType, type Feature} from '../storage/types.js'
 import {isShared} from '../views/node-figures.js'
@@ -239,6 +240,7 @@ function checkNewest(world: World, guest: GuestRecord, name: string, config: Gue
     const {config: options, type} = storageConfig(world, splitVolid(drive.file)!.storage)
     const isChain = Number(options['snapshot-as-volume-chain'] ?? 0) === 1 && drive.file.endsWith('.qcow2')
     if (type !== 'zfspool' && type !== 'zfs' && !isChain) continue
+    checkForeignSnapshot(world, guest.vmid, drive.file, name)
     const newer = Object.entries(guest.snapshots ?? {})
       .filter(([other, snapshot]) => other !== name && isAfter(guest, other, name, snapshot.snaptime >= snaptime))
       .filter(([, snapshot]) => Object.values(snapshot.config).some((value) => String(value).startsWith(drive.file)))

@@ -13,6 +13,7 @@ import {
 } from '../../guest/snapshots.js'
 import {systemAt} from '../../system/disk.js'
 import {die} from '../../kernel/pve-error.js'
+import {checkForeignSnapshot} from '../../storage/stray-snapshots.js'
 import {storageConfig} from '../../storage/volumes.js'
 import {mountPoints} from '../../lxc/mount-points.js'
 import {halt, startContainer} from '../../lxc/power.js'
@@ -115,8 +116,10 @@ export const lxcSnapshotRoutes: Routes = {
 function checkNewest({world}: Call, guest: GuestRecord, name: string): void {
   if (isTemplate(guest)) return
   const newest = Object.entries(guest.snapshots ?? {}).sort(([, a], [, b]) => b.snaptime - a.snaptime)[0]?.[0]
-  if (newest === name || guest.config['parent'] === name) return
+  const isNewest = newest === name || guest.config['parent'] === name
   for (const [, {volume}] of mountPoints(snapshotOf(guest, name).config)) {
+    checkForeignSnapshot(world, guest.vmid, volume, name)
+    if (isNewest) continue
     const {type} = storageConfig(world, volume.split(':', 1)[0]!)
     if (NEWEST_ONLY.has(type)) die(`can't rollback, '${name}' is not most recent snapshot on '${volume}'`)
   }

@@ -5,6 +5,9 @@ import {die} from '../kernel/pve-error.js'
 
 import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
+
+const TAR_EXTENSION = /\.tar(?:\.\w+)?$/
 
 /** How compressors fail when they run out of space, by file extension. */
 const COMPRESSORS = dictionary<{command: string; exitCode: number; message: string}>({
@@ -30,8 +33,23 @@ export function failForSpace(task: Task, guest: GuestRecord, path: string): neve
 
   if (!compressor) die('write error: No space left on device')
   task.log(`INFO: ${compressor.message}`)
-  const base = path.replace(/\.tar\.\w+$/, '')
-  const command = [
+  die(`command '${tarCommand(guest, path)}' failed: exit code ${compressor.exitCode}`)
+}
+
+/** Fails the backup of an unprivileged container to `path`, if the storage has the fault `root-squash`. */
+export function checkRootSquash(world: World, task: Task, guest: GuestRecord, storage: string, path: string): void {
+  if (Number(guest.config['unprivileged']) !== 1) return
+  const faults = [...world.store.of('faults').values()]
+  if (!faults.some(({spec}) => spec.kind === 'root-squash' && spec.storage === storage)) return
+  task.log(`INFO: tar: ${path.replace(TAR_EXTENSION, '.tmp')}: Cannot open: Permission denied`)
+  task.log('INFO: tar: Error is not recoverable: exiting now')
+  die(`command '${tarCommand(guest, path)}' failed: exit code 2`)
+}
+
+function tarCommand(guest: GuestRecord, path: string): string {
+  const compressor = COMPRESSORS[extname(path)]
+  const base = path.replace(TAR_EXTENSION, '')
+  return [
     'set -o pipefail &&',
     ...(Number(guest.config['unprivileged']) === 1
       ? ['lxc-usernsexec -m u:0:100000:65536 -m g:0:100000:65536 --']
@@ -42,7 +60,6 @@ export function failForSpace(task: Task, guest: GuestRecord, path: string): neve
     `'--directory=${base}.tmp' ./etc/vzdump/pct.conf ./etc/vzdump/pct.fw`,
     "'--directory=/mnt/vzsnap0' --no-anchored '--exclude=lost+found' --anchored",
     "'--exclude=./tmp/?*' '--exclude=./var/tmp/?*' '--exclude=./var/run/?*.pid' ./",
-    `| ${compressor.command} >${base}.tar.dat`,
+    compressor ? `| ${compressor.command} >${base}.tar.dat` : `>${base}.dat`,
   ].join(' ')
-  die(`command '${command}' failed: exit code ${compressor.exitCode}`)
 }

@@ -1,3 +1,4 @@
+import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../domain/backup/tmpdir.js'
 import type {FailureKind} from '../domain/failure.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
@@ -358,7 +359,19 @@ const RULES: readonly Rule[] = [
     pattern: /not most recent snapshot/,
     kind: 'refused',
     reason: 'newer-snapshots',
-    hint: 'This storage can only roll back to the newest snapshot. Delete the newer snapshots first',
+    hint: 'This storage can only roll back to the newest snapshot. On ZFS, snapshots from other tools such as sanoid count too, and "snapshot list" does not show them. To see them, run on the node: zfs list -t snapshot',
+  },
+  {
+    pattern: /NT_STATUS_LOGON_FAILURE/,
+    kind: 'refused',
+    reason: 'share-login-refused',
+    hint: 'The SMB server refused the login. Check the user name, password and domain of the storage',
+  },
+  {
+    pattern: /mount\.nfs4?: access denied by server/,
+    kind: 'refused',
+    reason: 'share-not-exported',
+    hint: "Check that the NFS server exports this path to the node's address",
   },
 
   {
@@ -420,6 +433,14 @@ const RULES: readonly Rule[] = [
   },
 
   // Start, backup and restore.
+  {pattern: TMPDIR_DENIED, kind: 'task-failed', reason: 'tmpdir-denied', hint: TMPDIR_ADVICE},
+  {
+    pattern: /lvcreate snapshot '(?<volume>\w[\w+.-]*\/snap_[\w.-]+_vzdump)' error: .* already exists/,
+    kind: 'task-failed',
+    reason: 'leftover-snapshot',
+    hint: ({volume = ''}) =>
+      `An earlier backup left its temporary snapshot behind. While no backup is running, remove it on the node: lvremove ${shellWord(volume)}`,
+  },
   {
     pattern: /network script \S+ failed|bridge '(?<bridge>[^']+)' does not exist/,
     kind: 'not-found',

@@ -1,4 +1,5 @@
 import {failureDocument, type Failure} from '../../domain/failure.js'
+import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {oneLine, trimmedLines} from '../../domain/text/lines.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 import {withLocalNetworkHint} from './local-network.js'
@@ -18,7 +19,7 @@ export async function reportFailure(cause: Failure, runtime: Runtime, withDocume
   const message = trimmedLines(failed.message).map((line) => printable(line))
   const lines = [labelled('error:', message.join('\n  '), (label) => bold(red(label)), runtime)]
   if (failed.upid !== undefined) lines.push(`${dim('task:')} ${printable(failed.upid)}`)
-  for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(line)}`))
+  for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(withoutLongArguments(line))}`))
   if (failed.hint !== undefined) lines.push(labelled('hint:', printable(oneLine(failed.hint)), bold, runtime))
   runtime.stderr.write(`${lines.join('\n')}\n`)
   if (withDocument) runtime.stdout.write(jsonText(withWholeSeconds(failureDocument(failed))))

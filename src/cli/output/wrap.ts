@@ -5,7 +5,7 @@ const PREFORMATTED = /^ *(?:[$#+~]|- \{)|\S {2}/
 const OWN_COMMAND = /^\(?homelab (?:auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top|-)/
 /** Other programs that messages suggest. Their names also occur in prose, so they count only at the start of a clause. */
 const OTHER_COMMAND =
-  /^\(?(?:apt|apt-get|cat|chmod|chown|curl|docker|echo|eval|export|git|ha-manager|ifreload|journalctl|ls|loginctl|mkdir|mount|mv|npm|openssl|pct|pve[a-z]+|qm|qmrestore|restic|rm|scp|source|ssh|ssh-[a-z-]+|sudo|systemctl|tar|virsh|vzdump|zfs|[A-Z_]+=\S*) (?!(?:is|was|has|does|did|cannot|could|failed)$)/
+  /^\(?(?:apt|apt-get|cat|chmod|chown|curl|docker|echo|eval|export|git|ha-manager|ifreload|journalctl|ls|loginctl|lvremove|mkdir|mount|mv|npm|openssl|pct|pve[a-z]+|qm|qmrestore|restic|rm|scp|source|ssh|ssh-[a-z-]+|sudo|systemctl|tar|virsh|vzdump|zfs|[A-Z_]+=\S*) (?!(?:is|was|has|does|did|cannot|could|failed)$)/
 const BEFORE_COMMAND = /^$|:$|^(?:run|with|try|use|then|or|e\.g\.)$/i
 const END_OF_CLAUSE = /[\w'")][.,;]$/
 /** A word, including spaces in quotes, timestamps and PowerShell's `&&`. An apostrophe after a letter does not open a quote. */

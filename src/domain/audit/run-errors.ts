@@ -1,6 +1,8 @@
 /** Quotes the log of a backup run. Its wording never decides whether there is a fault. */
 import {FREEZE_FAILURE} from '../backup/log.js'
+import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../backup/tmpdir.js'
 import type {BackupTask} from '../job/last-run.js'
+import {withoutArguments} from '../text/failed-command.js'
 import {shellLine} from '../text/shell-words.js'
 import {warning, type Fault} from './finding.js'
 import {maskNumbers} from './shared-reason.js'
@@ -18,8 +20,9 @@ export function withRunErrors(fault: Fault, run: BackupTask, vmid: number): Faul
   if (state === 'done') return quoting(fault, run, taskErrors(run))
   if (error === undefined) return quoting(fault, run, [...errorLines, ...taskErrors(run)])
   if (cause === undefined) return quoting(fault, run, [...errorLines, error])
+  const advised = TMPDIR_DENIED.test(cause) ? {...fault, advice: `${TMPDIR_ADVICE}.`} : fault
   // When a compressor fails, a VM reports a broken pipe, and a container an exit code. That is still one cause.
-  return quoting(fault, run, [cause, ...errorLines, error], [cause])
+  return quoting(advised, run, [cause, ...errorLines, error], [cause])
 }
 
 /** The warnings about a backup that the run has finished. */
@@ -57,10 +60,6 @@ function quoting(fault: Fault, {upid}: BackupTask, lines: readonly string[], cau
   }
 }
 
-/** Shortens failed command lines to their program, because the arguments run to hundreds of characters. */
 function joined(lines: readonly string[]): string {
-  const short = lines.map((line) =>
-    line.replace(/^command '(?:set -o pipefail && )?([^\s']+).*' failed: /, '$1 failed: '),
-  )
-  return [...new Set(short)].join('; ')
+  return [...new Set(lines.map((line) => withoutArguments(line)))].join('; ')
 }

@@ -96,7 +96,14 @@ const CAUSES = dictionary<Entry>({
     next: ({details, node}) =>
       `homelab proxmox storage content ${shellWord(text(details.volume).split(':')[0] ?? '')} --node ${node}`,
   },
-  'newer-snapshots': {cause: 'This storage can only roll back to the newest snapshot.'},
+  'newer-snapshots': {
+    cause:
+      'This storage can only roll back to the newest snapshot. On ZFS, that may be one from another tool, which "snapshot list" does not show.',
+  },
+  'leftover-snapshot': {cause: ({details}) => `An earlier backup left its snapshot ${text(details.volume)} behind.`},
+  'tmpdir-denied': {
+    cause: 'The storage denies unprivileged containers access, so /etc/vzdump.conf needs a local tmpdir.',
+  },
   'disk-shrink': {cause: 'Disks cannot shrink.', next: show},
   'checksum-mismatch': {
     cause: 'The file is damaged, or the checksum belongs to another file.',

@@ -86,7 +86,9 @@ export class BackupVerification extends Service {
     }
 
     return err(
-      failed ? taskFailed(guest, report, entry?.error ?? reported?.error, log) : noBackup(guest, state, report, log),
+      failed
+        ? taskFailed(guest, report, entry?.error ?? reported?.error, log, entry?.cause)
+        : noBackup(guest, state, report, log),
     )
   }
 
@@ -181,12 +183,16 @@ function taskFailed(
   report: TaskReport,
   reason: string | undefined,
   log: readonly string[] | undefined,
+  complaint: string | undefined,
 ): Failure {
   // The exit status of a failed backup is only `job errors`, so also check the reason from the log.
   const isStopped = /interrupt/.test(report.exitStatus) || reason === undefined || reason === ''
   const errorText = isStopped ? report.exitStatus : reason
   const failed = taskFailure(`backup of ${guestLabel(guest)}`, report, log ?? [], errorText)
-  return {...failed, details: {...failed.details, vmid: guest.vmid, node: guest.node}}
+  // An exit code says nothing without the program's own message.
+  const message =
+    complaint !== undefined && /exit code \d+$/.test(errorText) ? `${failed.message}; ${complaint}` : failed.message
+  return {...failed, message, details: {...failed.details, vmid: guest.vmid, node: guest.node}}
 }
 
 function noBackup(

@@ -1,4 +1,5 @@
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
+import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {causeOf, type TaskCause} from '../../domain/task/cause.js'
@@ -49,7 +50,7 @@ export function taskFailure(
     : undefined
   const {details, kind} = inLog ?? exit
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
-  const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? said
+  const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? withoutLongArguments(said)
   const summary = cause === undefined ? reason : `${asClause(cause)} (${reason})`
   // The exit status of a restore often has only a long command line and its exit code.
   const isVague = GENERIC_REASONS.has(exit.details.reason) || exit.details.reason === 'archive-unreadable'

@@ -501,6 +501,17 @@ describe('the rules of the backup audit', () => {
     expect(codes(false, {...failedTest, backup: backup(34)})).to.deep.equal(['backup-damaged', 'test-failed'])
   })
 
+  it('advises tmpdir if tar may not read the temporary folder of a backup', () => {
+    const log = logOf(
+      started(100),
+      'INFO: tar: /mnt/pve/nas/dump/vzdump-lxc-100-2027_01_01-04_52_25.tmp: Cannot open: Permission denied',
+      "ERROR: Backup of VM 100 failed - command 'lxc-usernsexec -m u:0:100000:65536 -- tar cpf -' failed: exit code 2",
+    )
+    const {findings} = audit({runs: [task(10, {...jobErrors, log})], backups: [backup(34)]})
+    expect(findings[0]?.reason).to.match(/Permission denied; tar failed: exit code 2$/)
+    expect(findings[0]?.advice).to.contain('tmpdir: /var/tmp')
+  })
+
   it('quotes an error of rsync once', () => {
     const log = logOf(
       started(100),

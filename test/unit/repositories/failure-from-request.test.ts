@@ -269,6 +269,13 @@ describe('failureFromRequest', () => {
     }
   })
 
+  it('explains why a share refuses a new storage', () => {
+    const smb = "connection check for storage 'smb' failed - session setup failed: NT_STATUS_LOGON_FAILURE"
+    const nfs = 'mount error: mount.nfs: access denied by server while mounting nas.lan:/volume1/nope'
+    expect(refused(500, `create storage failed: ${smb}`).hint).to.contain('password')
+    expect(refused(500, `create storage failed: ${nfs}`).hint).to.contain('exports this path')
+  })
+
   describe('refused parameters', () => {
     it('names each field, on one line', () => {
       const errors = {

@@ -144,6 +144,18 @@ const EXITS: readonly (readonly [string, string, string | undefined])[] = [
 /** Lines of logs of backups, migrations and restores, whose exit status says little. */
 const LINES: readonly (readonly [string, string, string, string])[] = [
   ['vzdump', 'job errors', "ERROR: Backup of VM 999 failed - unable to find VM '999'", 'guest-unknown'],
+  [
+    'vzdump',
+    'job errors',
+    'INFO: tar: /mnt/pve/nas/dump/vzdump-lxc-100-2027_01_01-04_52_25.tmp: Cannot open: Permission denied',
+    'tmpdir-denied',
+  ],
+  [
+    'vzdump',
+    'job errors',
+    `ERROR: Backup of VM 100 failed - lvcreate snapshot 'pve/snap_vm-100-disk-0_vzdump' error:   Logical Volume "snap_vm-100-disk-0_vzdump" already exists in volume group "pve"`,
+    'leftover-snapshot',
+  ],
   ['vzdump', 'job errors', 'ERROR: Backup of VM 100 failed - VM is locked (backup)', 'guest-locked'],
   [
     'vzdump',

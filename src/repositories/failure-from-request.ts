@@ -141,7 +141,7 @@ export function classifyTaskExit(exitStatus: string, vmid?: string): ErrorClassi
     return {
       kind: 'task-failed',
       details: {reason: 'task-died'},
-      hint: 'The task stopped without an exit status, e.g. because its node lost power. Check what it left behind',
+      hint: 'The task stopped without an exit status: its process was killed, or its node went down. Check what it left behind',
     }
   }
 
@@ -205,10 +205,7 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
     })
   }
 
-  return failure('unexpected', cannot + (oneLine(text) || `the server answered ${status}`), {
-    hint: 'This error comes from Proxmox VE. For details, run on the node: journalctl -u pvedaemon -u pveproxy',
-    details,
-  })
+  return failure('unexpected', cannot + (oneLine(text) || `the server answered ${status}`), {details})
 }
 
 /** Explains that a VM keeps the value of a failed hotplug as pending. A container saves nothing (seen on 9.2). */
@@ -307,8 +304,11 @@ function fromProxy(error: RequestError, problem: Extract<RequestProblem, {kind: 
     )
   }
 
+  // A node that is online also times out while it waits for a share.
+  const mayBeStorage = sent && /^\/nodes\/[^/]+\/storage\//.test(error.path)
+  const seeNodes = 'See which nodes are online: homelab proxmox node list'
   return failure('unreachable', `Cannot ${what}: ${name} does not answer (${problem.status} ${text})`, {
-    hint: 'See which nodes are online: homelab proxmox node list',
+    hint: mayBeStorage ? `Either the storage or the node is not responding. ${seeNodes}` : seeNodes,
     details: {...details, reason: sent ? 'node-silent' : 'node-unreachable'},
   })
 }

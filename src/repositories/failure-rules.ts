@@ -15,7 +15,10 @@ interface Rule {
   readonly pattern: RegExp
   readonly kind: FailureKind
   readonly reason: string
-  /** What to do next. A function receives the named groups of the pattern. */
+  /**
+   * What to do next. It must be right for every message that matches, so a general pattern has no hint. A function
+   * receives the named groups of the pattern.
+   */
   readonly hint?: string | ((found: Readonly<Record<string, string>>) => string)
 }
 
@@ -275,7 +278,6 @@ const RULES: readonly Rule[] = [
     pattern: /got timeout$/,
     kind: 'task-failed',
     reason: 'node-too-slow',
-    hint: 'The node timed out waiting for a disk, a storage or QEMU. Check the load on the node, then try again',
   },
 
   {
@@ -475,7 +477,6 @@ const RULES: readonly Rule[] = [
     pattern: /lxc-usernsexec .{0,200} tar xpf /,
     kind: 'task-failed',
     reason: 'archive-unreadable',
-    hint: 'The archive cannot be unpacked: it is damaged, or its format does not match its name. Download it again',
   },
   {
     pattern: /no efidisk configured/,
@@ -559,13 +560,11 @@ const RULES: readonly Rule[] = [
     pattern: /command '.*' failed: (?:exit code (?<code>\d+)|got signal (?<signal>\d+))/,
     kind: 'task-failed',
     reason: 'program-failed',
-    hint: 'A program on the node failed. The preceding lines of the task log show why',
   },
   {
     pattern: /already (?:exists|defined|used)/,
     kind: 'already-exists',
     reason: 'already-exists',
-    hint: 'Choose another name, or use the existing one',
   },
   {
     pattern: /does not exist|^[Nn]o such |: no such |not found$|no rule at position|is not HA managed|not HA managed!/,

@@ -75,7 +75,7 @@ const CAUSES = dictionary<Entry>({
     cause: 'The guest did not react in time: it hangs, or ignores the power button.',
     next: (facts) => guestCommand(facts, (noun, vmid) => `${noun} console ${vmid}`),
   },
-  'node-too-slow': {cause: 'A disk, a storage or QEMU did not react in time.', next: show},
+  'node-too-slow': {cause: 'An operation on the node timed out.', next: show},
   'linked-clones-exist': {cause: 'Linked clones use its disks.', next: show},
   'local-storage': {cause: 'The disks are on a local storage.', next: show},
   'storage-not-on-node': {
@@ -122,7 +122,7 @@ const CAUSES = dictionary<Entry>({
   },
   'wrong-backup': {cause: 'The backup is of the other guest type.'},
   'restore-incomplete': {cause: 'The restore task ended before it had written all disks.', next: show},
-  'archive-unreadable': {cause: 'The archive could not be unpacked: it is damaged, or has the wrong extension.'},
+  'archive-unreadable': {cause: 'The archive could not be unpacked; see the messages above.'},
   'root-only': {cause: 'Only root@pam with a password may do this, not an API token.'},
   'program-failed': {cause: 'A program on the node failed; see its messages above.', next: LOG},
   'task-stopped': {

@@ -19,12 +19,12 @@ import type {WaitOptions} from '../operation/wait-options.js'
 
 const LOG_LINES_ON_FAILURE = 10
 /**
- * Generic reasons that only point to another cause. The first two are still reported if nothing more specific is found.
+ * Generic reasons that only point to another cause. The vague ones are still reported if nothing more specific is found.
  */
-const VAGUE: ReadonlySet<string> = new Set(['program-failed', 'qemu-start-failed'])
+const VAGUE: ReadonlySet<string> = new Set(['archive-unreadable', 'program-failed', 'qemu-start-failed'])
 const GENERIC_REASONS: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
 const MIGRATION_TASKS: ReadonlySet<string> = new Set(['hamigrate', 'qmigrate', 'vzmigrate'])
-const RESTORE_TASKS: ReadonlySet<string> = new Set(['qmrestore', 'vzrestore'])
+const UNPACKING_TASKS: ReadonlySet<string> = new Set(['qmrestore', 'vzcreate', 'vzrestore'])
 
 /** The current state of the guest of a task. */
 export type AffectedGuest = Pick<Guest, 'lock' | 'name' | 'node' | 'status' | 'type' | 'vmid'>
@@ -53,8 +53,8 @@ export function taskFailure(
   const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? withoutLongArguments(said)
   const summary = cause === undefined ? reason : `${asClause(cause)} (${reason})`
   // The exit status of a restore often has only a long command line and its exit code.
-  const isVague = GENERIC_REASONS.has(exit.details.reason) || exit.details.reason === 'archive-unreadable'
-  const quoted = RESTORE_TASKS.has(taskType) && isVague ? restoreErrorIn(log) : undefined
+  const isVague = GENERIC_REASONS.has(exit.details.reason)
+  const quoted = UNPACKING_TASKS.has(taskType) && isVague ? restoreErrorIn(log) : undefined
   const {hint} = quoted === undefined ? (inLog ?? exit) : classifyTaskExit(quoted)
   return failure(kind, `${what} failed: ${quoted ?? summary}`, {
     hint: [hint, fullLogHint(upid)].filter(Boolean).join('. '),

@@ -258,15 +258,21 @@ describe('failureFromRequest', () => {
     })
   }
 
-  it('every failure kind has a hint, except self-explanatory states', () => {
-    for (const [status, text] of TEXTS) {
-      const failed = refused(status, text)
-      const plain =
-        /already running|not running|does not exist|^no such|: no such|not found|no rule|not HA managed|not empty|used by|no options|400 Param/.test(
-          text,
-        )
-      if (!plain) expect(failed.hint, text).to.be.a('string')
-    }
+  for (const text of [
+    "zfs error: cannot create snapshot 'rpool/data/subvol-100-disk-0@vzdump': dataset already exists",
+    "command 'lxc-usernsexec -m u:0:100000:65536 -- tar xpf - -z' failed: exit code 2",
+    "command '/sbin/vgs' failed: exit code 5",
+    'got timeout',
+    'an unknown error',
+  ]) {
+    it(`guesses no hint for "${text}"`, () => {
+      expect(refused(500, text)).not.to.have.property('hint')
+    })
+  }
+
+  it('does not blame only the node if a request to a storage times out', () => {
+    const failed = refused(596, 'Connection timed out', undefined, 'get', '/nodes/pve1/storage/nas/content')
+    expect(failed.hint).to.contain('the storage or the node')
   })
 
   it('explains why a share refuses a new storage', () => {

@@ -82,6 +82,14 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       break
     }
 
+    case 'zfs-errors': {
+      const storages = world.store.of('storages')
+      if (storages.get(fault.storage)?.type !== 'zfspool')
+        throw new FaultError('not-found', `there is no ZFS storage ${fault.storage}`)
+      storages.update(fault.storage, {hasDataErrors: true})
+      break
+    }
+
     case 'node-offline': {
       requireOn(world, fault.node)
       await ground.powerOff(fault.node)
@@ -156,6 +164,12 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
           .update(storage.storage, {filled: filled.length === 0 ? undefined : Object.fromEntries(filled)})
       }
 
+      break
+    }
+
+    case 'zfs-errors': {
+      const storages = world.store.of('storages')
+      if (storages.has(fault.storage)) storages.update(fault.storage, {hasDataErrors: undefined})
       break
     }
 

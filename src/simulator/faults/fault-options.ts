@@ -83,6 +83,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'storage-offline': {needs: ['storage']},
   'storage-hang': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},
+  'zfs-errors': {needs: ['storage']},
   'backup-damage': {needs: ['vmid'], takes: ['storage', 'damage']},
   'backup-verify': {needs: ['storage']},
   'tickets-expired': {},

@@ -76,6 +76,8 @@ export type ClusterFault =
   | {readonly kind: 'storage-hang'; readonly storage: string}
   /** The disk of a directory storage is not mounted. Without `is_mountpoint`, new files go to the root file system. */
   | {readonly kind: 'storage-unmounted'; readonly storage: string}
+  /** A scrub has found permanent errors in the ZFS pool of a storage, on all its nodes. */
+  | {readonly kind: 'zfs-errors'; readonly storage: string}
   | {readonly kind: 'node-offline'; readonly node: string}
   /** The node is running, but its API is not. */
   | {readonly kind: 'api-down'; readonly node: string}

@@ -286,6 +286,8 @@ export interface StorageRecord {
   readonly missingOn?: readonly string[]
   /** Set if the server of a network storage does not answer. */
   readonly isOffline?: boolean
+  /** Set if a scrub has found permanent errors in the storage's ZFS pool. */
+  readonly hasDataErrors?: boolean
   /** Set if the storage is mounted, but every access to it blocks. */
   readonly isHung?: boolean
   /** Set if the disk of a `dir` storage is not mounted. Its directory is then on the root file system. */

@@ -66,6 +66,7 @@ export function newStorage(world: World, storage: string, type: string, params: 
   if (layout === 'file' && !required.includes('path')) config['path'] ??= `/mnt/pve/${storage}`
   for (const option of required) if (params[option] === undefined) die(`missing value for required option '${option}'`)
   config['content'] ??= defaultContent.join(',')
+  if (type === 'zfspool') config['mountpoint'] ??= `/${config['pool']}`
   if (shared) config['shared'] = 1
   if (config['disable'] === 0) delete config['disable']
   const order = Math.max(-1, ...[...world.store.of('storages').values()].map((known) => known.order)) + 1

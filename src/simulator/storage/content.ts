@@ -61,7 +61,8 @@ export function listContent(
 
 function listEntry(storage: StorageRecord, volume: VolumeRecord, content: string): Entry {
   const {volid, format, size, ctime, vmid, notes} = volume
-  const base: Entry = {volid, content, format, size, ctime: isLvm(storage) ? String(ctime) : ctime}
+  const base: Entry = {volid, content, format, size}
+  if (storage.type !== 'zfspool') base['ctime'] = isLvm(storage) ? String(ctime) : ctime
   if (content === 'images' || content === 'rootdir') {
     return {...base, ...(vmid !== undefined && {vmid}), ...imageFacts(storage, volume)}
   }
@@ -101,9 +102,10 @@ function serverFacts({config}: StorageRecord, volume: VolumeRecord): Entry {
 function imageFacts(storage: StorageRecord, volume: VolumeRecord): Entry {
   if (storageType(storage.type).layout === 'file') return {used: volume.used, parent: linkedBase(volume) ?? null}
   const base = volume.parent === undefined ? undefined : volume.parent.slice(volume.parent.indexOf(':') + 1)
-  return storage.type === 'zfspool' || storage.type === 'rbd'
-    ? {name: volume.volid.split(/[:/]/).at(-1)!, ...(base !== undefined && {parent: `${base}@__base__`})}
-    : {}
+  const name = volume.volid.split(/[:/]/).at(-1)!
+  const parent = base === undefined ? null : `${base}@__base__`
+  if (storage.type === 'zfspool') return {name, parent}
+  return storage.type === 'rbd' ? {name, ...(parent !== null && {parent})} : {}
 }
 
 /** The reply about a single volume. Files that are not disks are measured in whole sectors and blocks, like `qemu-img` does. */

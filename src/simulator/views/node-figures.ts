@@ -3,6 +3,8 @@ import {guestLimits, guestUsage} from './guest-figures.js'
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
+const EMPTY_DATASET_BYTES = 96 * 1024
+
 /** Resources and usage of a node: sizes in bytes, times in seconds, load as a share of all CPUs. */
 interface NodeFigures {
   readonly maxcpu: number
@@ -84,12 +86,33 @@ export class Figures {
     }
   }
 
-  /** Used and free space of a storage, as a node sees it. */
+  /** Used and free space of a storage, as a node sees it. On ZFS, other datasets only shrink the total. */
   storage(storage: StorageRecord, node: string): StorageUsage {
+    const whole = this.filesystem(storage, node)
+    if (storage.type !== 'zfspool') return whole
+    const used = Math.min(whole.used, Math.max(EMPTY_DATASET_BYTES, whole.used - this.otherDatasets(storage, node)))
+    return {total: used + whole.avail, used, avail: whole.avail}
+  }
+
+  /** Used and free space of the file system or pool that holds a storage. */
+  filesystem(storage: StorageRecord, node: string): StorageUsage {
     const total = storage.totalBytes
     const filled = storage.filled?.[isShared(storage) ? '' : node] ?? 0
     const used = Math.min(total, storage.usedBytes + filled + this.volumesOn(storage, node))
     return {total, used, avail: total - used}
+  }
+
+  /** Bytes in a ZFS pool outside the dataset of a storage. The fault `storage-full` writes there. */
+  private otherDatasets(storage: StorageRecord, node: string): number {
+    const {store} = this.world
+    let bytes = (storage.filled?.[node] ?? 0) + (storage.filesystem === 'root' ? storage.usedBytes : 0)
+    for (const volume of store.of('volumes').values()) {
+      const other = store.of('storages').get(volume.storage)
+      if (!other || filesystemKey(other, volume.node ?? '') !== filesystemKey(storage, node)) continue
+      if (!`${other.config['pool']}/`.startsWith(`${storage.config['pool']}/`)) bytes += volume.used
+    }
+
+    return bytes
   }
 
   private volumesOn(storage: StorageRecord, node: string): number {

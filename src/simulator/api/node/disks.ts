@@ -12,6 +12,16 @@ const EFI_BYTES = 1024 ** 3
 /** The share of its metadata that an empty thin pool uses. */
 const EMPTY_METADATA_SHARE = 0.107
 const METADATA_BYTES = 4 * 1024 ** 2
+const MIN_ZFS_RESERVE = 128 * 1024 ** 2
+const MAX_ZFS_RESERVE = 128 * 1024 ** 3
+/** The details of a pool after a scrub has found permanent errors. Its state stays ONLINE. */
+const DATA_ERRORS = {
+  errors: "6 data errors, use '-v' for a list",
+  scan: 'scrub repaired 0B in 00:00:01 with 6 errors on Fri Jan  1 05:14:22 2027',
+  status: 'One or more devices has experienced an error resulting in data corruption.  Applications may be affected.',
+  action: 'Restore the file in question if possible.  Otherwise restore the entire pool from backup.',
+  see: 'https://openzfs.github.io/openzfs-docs/msg/ZFS-8000-8A',
+}
 
 /** The disk of a node and what it contains. There is no second disk, so requests that need an empty one fail. */
 export const nodeDisksRoutes: Routes = {
@@ -94,8 +104,10 @@ export const nodeDisksRoutes: Routes = {
   [`GET ${BASE}/zfs`](call) {
     const figures = new Figures(call.world)
     return pools(call).map(([name, storage]) => {
-      const {total, used, avail} = figures.storage(storage, call.node)
-      return {name, size: total, alloc: used, free: avail, frag: 0, dedup: 1, health: 'ONLINE'}
+      const {total, used, avail} = figures.filesystem(storage, call.node)
+      // ZFS reserves 1/32 of a pool, and lists that as free although no dataset can use it.
+      const reserve = Math.min(MAX_ZFS_RESERVE, Math.max(MIN_ZFS_RESERVE, Math.floor(total / 31)))
+      return {name, size: total + reserve, alloc: used, free: avail + reserve, frag: 0, dedup: 1, health: 'ONLINE'}
     })
   },
 
@@ -103,12 +115,15 @@ export const nodeDisksRoutes: Routes = {
     const name = call.required('name')
     if (!pools(call).some(([pool]) => pool === name)) die(`zfs error: cannot open '${name}': no such pool`)
     const healthy = {state: 'ONLINE', read: 0, write: 0, cksum: 0, msg: ''}
+    const isDamaged = local(call, 'zfspool').some((storage) => poolOf(storage) === name && storage.hasDataErrors)
+    const disk = {name: `${DISK}3`, ...healthy, cksum: isDamaged ? 12 : 0, leaf: 1}
     return {
       name,
       state: 'ONLINE',
       errors: 'No known data errors',
       leaf: 0,
-      children: [{name, ...healthy, leaf: 0, children: [{name: `${DISK}3`, ...healthy, leaf: 1}]}],
+      children: [{name, ...healthy, leaf: 0, children: [disk]}],
+      ...(isDamaged && DATA_ERRORS),
     }
   },
 
@@ -134,10 +149,10 @@ function local({world, node}: Call, type: string): readonly StorageRecord[] {
   return ordered(world).filter((storage) => storage.type === type && isEnabledOn(storage, node))
 }
 
+const poolOf = ({config}: StorageRecord): string => String(config['pool']).split('/')[0]!
+
 function pools(call: Call): readonly (readonly [string, StorageRecord])[] {
-  const named = local(call, 'zfspool').map(
-    (storage) => [String(storage.config['pool']).split('/')[0]!, storage] as const,
-  )
+  const named = local(call, 'zfspool').map((storage) => [poolOf(storage), storage] as const)
   return [...new Map(named)]
 }
 

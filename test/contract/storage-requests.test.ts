@@ -29,6 +29,7 @@ describe('requests about storages', () =>
         disks.list('pve1'),
         disks.smartData('pve1', '/dev/nvme0n1'),
         disks.pools('pve1'),
+        disks.zfsErrors('pve1', 'rpool'),
         nodes.volumes('pve1', 'nas', {content: 'backup', vmid: 100}),
       ]
     }),

@@ -76,9 +76,9 @@ function stalledNode(node: string): Diagnosis {
   }
 }
 
-const ALMOST_FULL = 0.9
+export const ALMOST_FULL = 0.9
 /** Share of a thin pool that counts as full. Guests stop when the pool has no space left. */
-const FULL = 0.97
+export const FULL = 0.97
 
 export function fullStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
   return storages

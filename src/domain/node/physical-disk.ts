@@ -37,7 +37,23 @@ export interface StoragePool {
   readonly name: string
   /** ZFS only: `ONLINE`, `DEGRADED`, `FAULTED`, `SUSPENDED`, … */
   readonly health?: string
+  /** ZFS only: the raw size, including the reserve and the parity of RAIDZ. */
+  readonly sizeBytes?: number
+  readonly allocatedBytes?: number
   /** LVM only: size of the thin pool's metadata volume. */
   readonly metadataBytes?: number
   readonly metadataUsedBytes?: number
+}
+
+/** The errors that `zpool status` shows for a pool. */
+export interface ZfsErrors {
+  /** ZFS's summary, if there is data that it cannot repair. */
+  readonly dataErrors?: string
+  /** The error counts of each disk and group of disks. */
+  readonly devices: readonly {
+    readonly name: string
+    readonly read: number
+    readonly write: number
+    readonly checksum: number
+  }[]
 }

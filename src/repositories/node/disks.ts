@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {asFlag, asNumber, asText, records, requestRecord, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
 import type {Failure} from '../../domain/failure.js'
-import type {DiskCondition, PhysicalDisk, StoragePool} from '../../domain/node/physical-disk.js'
+import type {DiskCondition, PhysicalDisk, StoragePool, ZfsErrors} from '../../domain/node/physical-disk.js'
 
 /** Physical disks of a node, and the pools on them: `/nodes/{node}/disks/…`. */
 export class PhysicalDiskRepository extends Repository {
@@ -38,7 +38,17 @@ export class PhysicalDiskRepository extends Repository {
   pools(node: string): ResultAsync<StoragePool[], Failure> {
     const {lvmthin, zfs} = this.api.nodes.$(node).disks
     const ofZfs = requestRows(`list the ZFS pools of node ${node}`, () => zfs.$get())
-      .map((rows) => rows.map((row) => defined({node, name: asText(row.name) ?? '', health: asText(row.health)})))
+      .map((rows) =>
+        rows.map((row) =>
+          defined({
+            node,
+            name: asText(row.name) ?? '',
+            health: asText(row.health),
+            sizeBytes: asNumber(row.size),
+            allocatedBytes: asNumber(row.alloc),
+          }),
+        ),
+      )
       .orElse((failed) => (/not installed/.test(failed.message) ? ok([]) : err(failed)))
     const ofLvm = requestRows(`list the thin pools of node ${node}`, () => lvmthin.$get()).map((rows) =>
       rows.map((row) =>
@@ -52,6 +62,30 @@ export class PhysicalDiskRepository extends Repository {
     )
     return ofZfs.andThen((pools) => ofLvm.map((thin): StoragePool[] => [...pools, ...thin]))
   }
+
+  /** `GET /nodes/{node}/disks/zfs/{name}` (needs Sys.Audit on `/`). The list of pools shows none of these errors. */
+  zfsErrors(node: string, pool: string): ResultAsync<ZfsErrors, Failure> {
+    const {zfs} = this.api.nodes.$(node).disks
+    return requestRecord(`read the ZFS pool ${pool} of node ${node}`, () => zfs.$(pool).$get()).map((row) =>
+      defined({
+        dataErrors: /^(?:[1-9]\d* data errors?|Permanent errors)/.exec(asText(row.errors) ?? '')?.[0],
+        devices: devicesBelow(row),
+      }),
+    )
+  }
+}
+
+function devicesBelow({children}: Fields): ZfsErrors['devices'] {
+  const rows = records.safeParse(children).data ?? []
+  return rows.flatMap((row) => [
+    {
+      name: asText(row.name) ?? '',
+      read: asNumber(row.read) ?? 0,
+      write: asNumber(row.write) ?? 0,
+      checksum: asNumber(row.cksum) ?? 0,
+    },
+    ...devicesBelow(row),
+  ])
 }
 
 /**

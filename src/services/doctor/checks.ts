@@ -13,7 +13,7 @@ import {
   strandingFindings,
   unusedDiskFindings,
 } from '../../domain/doctor/guest-rules.js'
-import {cephFindings, physicalDiskFindings, poolFindings} from '../../domain/doctor/hardware-rules.js'
+import {cephFindings, physicalDiskFindings} from '../../domain/doctor/hardware-rules.js'
 import {
   certificateFindings,
   clockFindings,
@@ -45,10 +45,11 @@ import {NodeRepository} from '../../repositories/node/nodes.js'
 import {UnlockService} from '../guest/unlock.js'
 import {Inventory} from '../lookup/inventory.js'
 import {NodeInfoService} from '../node/info.js'
-import type {TargetResult} from '../operation/fan-out.js'
 import {HaStrandingService} from '../placement/ha-stranding.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
+import {poolHealth, storageHealth} from './pools.js'
+import {evaluateResults} from './results.js'
 import {isEnterprise} from '../../domain/node/package-sources.js'
 
 /** `selected` has the names of all checks of this run. */
@@ -76,8 +77,7 @@ export const CHECKS = {
       },
     ),
 
-  storages: (facts) =>
-    facts.storages().map((storages) => [...unavailableStorages(storages), ...fullStorages(storages)]),
+  storages: storageHealth,
 
   ha: (facts) =>
     ResultAsync.combine([
@@ -284,21 +284,6 @@ function fromAudit(check: AuditCheck, facts: Facts, selected: readonly string[])
   })
 }
 
-/** Evaluates the successful results, and adds a single finding for all missing ones. */
-function evaluateResults<T>(
-  check: string,
-  results: readonly TargetResult<T>[],
-  judge: (values: T[]) => Diagnosis[],
-): Diagnosis[] {
-  const failed = results.flatMap((result) => (result.ok ? [] : [result]))
-  const [first] = failed
-  const where = failed.length === results.length ? undefined : failed.map(({target}) => target).join(', ')
-  return [
-    ...judge(results.flatMap((result) => (result.ok ? [result.value] : []))),
-    ...(first === undefined ? [] : [notChecked(check, first.error, where)]),
-  ]
-}
-
 /** The storages, if the login may list all of their contents. */
 function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failure> {
   return facts
@@ -332,13 +317,6 @@ function tokenExpiry(facts: Facts): ResultAsync<Diagnosis[], Failure> {
     .within(pve.repository(GrantRepository).tokenExpiry(settings.login), SEVERAL_REQUESTS)
     .map((expiresAt) => tokenFindings(settings.login, expiresAt, pve.serverClock.now()))
     .orElse((failed) => ok([notChecked('permissions', failed, settings.login)]))
-}
-
-function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
-  const disks = facts.pve.repository(PhysicalDiskRepository)
-  return ResultAsync.combine([facts.ofNodes((node) => disks.pools(node), 2), facts.onNode()] as const).map(
-    ([pools, onNode]) => evaluateResults('pools', pools, (lists) => poolFindings(lists.flat(), onNode)),
-  )
 }
 
 function cephHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {

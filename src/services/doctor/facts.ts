@@ -5,9 +5,11 @@ import type {AuditReport} from '../../domain/audit/report.js'
 import type {ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
 import type {OnNode} from '../../domain/doctor/node-rules.js'
 import type {StorageOnNode} from '../../domain/doctor/storage-rules.js'
+import {fullPools, type FullPool} from '../../domain/doctor/zfs-rules.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import type {NodeDetails} from '../../domain/node/info.js'
+import type {StoragePool} from '../../domain/node/physical-disk.js'
 import type {RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -15,13 +17,16 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isUnanswered} from '../../repositories/failure.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
+import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
 import {BackupAuditService} from '../audit/audit.js'
 import {Inventory} from '../lookup/inventory.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
+import {valuesOf} from './results.js'
 
 /** Maximum number of parallel requests per fact (docs/proxmox/api.md, "Load"). */
 const PARALLEL = 8
@@ -102,6 +107,22 @@ export class Facts {
   /** Details of all nodes that respond. */
   nodes(): ResultAsync<readonly TargetResult<NodeDetails>[], Failure> {
     return this.once('nodes', () => this.ofNodes((node) => this.pve.repository(NodeRepository).details(node)))
+  }
+
+  /** The ZFS pools and thin pools of all nodes that respond. */
+  pools(): ResultAsync<readonly TargetResult<StoragePool[]>[], Failure> {
+    return this.once('pools', () => this.ofNodes((node) => this.pve.repository(PhysicalDiskRepository).pools(node), 2))
+  }
+
+  /** The ZFS pools that are almost full, with their storages if those can be read. */
+  fullPools(): ResultAsync<FullPool[], Failure> {
+    return this.once('fullPools', () =>
+      this.pools().map(async (nodes) => {
+        const pools = valuesOf(nodes).flat()
+        if (pools.every(({sizeBytes}) => sizeBytes === undefined)) return []
+        return fullPools(pools, await this.within(this.pve.repository(StorageRepository).list()).unwrapOr([]))
+      }),
+    )
   }
 
   /**

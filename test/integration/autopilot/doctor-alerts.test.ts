@@ -216,6 +216,9 @@ describe('doctor findings while the autopilot runs', () => {
       answer('/nodes/pve1/disks/zfs', [
         {name: 'tank', size: 100, alloc: 10, free: 90, frag: 0, dedup: 1, health: 'DEGRADED'},
       ]),
+    'cluster_problem pool tank on pve1: data is damaged': () => fault({kind: 'zfs-errors', storage: 'tank'}),
+    'cluster_problem pool tank on pve1: 98% full': () =>
+      fault({kind: 'storage-full', storage: 'tank', node: 'pve1', freeBytes: 20 * 2 ** 30}),
     'cluster_problem pool pve/data on pve2: metadata 100% full': () =>
       fault({kind: 'storage-full', storage: 'local-lvm', node: 'pve2'}),
     'cluster_problem Ceph: not healthy': () =>

@@ -44,6 +44,27 @@ describe('doctor', () => {
   const seen = (findings: readonly CheckedDiagnosis[]) =>
     findings.map(({check, severity, subject}) => `${severity} ${check}: ${subject}`)
 
+  it('doctor reports a full ZFS pool and its storages once', async () => {
+    await run(['proxmox', 'storage', 'add', 'zfspool', 'vms', '--pool', 'rpool'])
+    await cluster.simulator.faults.add({kind: 'storage-full', storage: 'vms', node: 'pve1', freeBytes: 2 ** 30})
+    await cluster.simulator.advance(60)
+    const usedFraction = await run([
+      'proxmox',
+      'api',
+      'get',
+      '/nodes/pve1/storage/vms/status',
+      '--jq',
+      '.used / .total',
+    ])
+    expect(usedFraction.json()).to.be.below(0.01)
+    const {findings} = await examine(['--check', 'storages,pools'])
+    expect(seen(findings)).to.deep.equal(['problem pools: pool rpool on pve1'])
+    expect(findings[0]?.evidence).to.equal('at most 1 GiB free for local, vms')
+    expect(seen((await examine(['--check', 'storages'])).findings)).to.deep.equal([
+      'problem storages: pool rpool on pve1',
+    ])
+  })
+
   it('doctor prints commands that fix its findings', async () => {
     const {simulator} = cluster
     await run(['proxmox', 'snapshot', 'create', 'git', 'before-upgrade'])

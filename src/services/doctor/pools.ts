@@ -1,0 +1,47 @@
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Diagnosis} from '../../domain/doctor/finding.js'
+import {poolFindings} from '../../domain/doctor/hardware-rules.js'
+import {fullStorages, unavailableStorages} from '../../domain/doctor/storage-rules.js'
+import {explains, fullPoolFinding, zfsErrorFindings} from '../../domain/doctor/zfs-rules.js'
+import type {Failure} from '../../domain/failure.js'
+import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
+import type {Facts} from './facts.js'
+import {evaluateResults, valuesOf} from './results.js'
+
+/** Checks the state, errors and free space of ZFS pools, and the metadata of thin pools. */
+export function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
+  const disks = facts.pve.repository(PhysicalDiskRepository)
+  return safeTry(async function* () {
+    const nodes = yield* facts.pools()
+    const onNode = yield* facts.onNode()
+    const pools = valuesOf(nodes).flat()
+    const details = yield* facts.ofEach(
+      pools.filter(({health}) => health !== undefined),
+      (pool) => disks.zfsErrors(pool.node, pool.name).map((errors) => zfsErrorFindings({...pool, ...errors}, onNode)),
+      ({name, node}) => `${name} on ${node}`,
+      2,
+    )
+    const full = yield* facts.fullPools()
+    return ok([
+      ...evaluateResults('pools', nodes, () => poolFindings(pools, onNode)),
+      ...evaluateResults('pools', details, (findings) => findings.flat()),
+      ...full.map((pool) => fullPoolFinding(pool, onNode)),
+    ])
+  })
+}
+
+/**
+ * Finds unavailable and full storages. The finding for a full ZFS pool replaces those for its storages.
+ * @param selected all checks of this run; `pools` reports full pools if it is one of them
+ */
+export function storageHealth(facts: Facts, selected: readonly string[]): ResultAsync<Diagnosis[], Failure> {
+  return safeTry(async function* () {
+    const storages = yield* facts.storages()
+    const withPools = selected.includes('pools')
+    const full = withPools || storages.some(({type}) => type === 'zfspool') ? yield* facts.fullPools() : []
+    const found = unavailableStorages(storages)
+    found.push(...fullStorages(storages.filter((storage) => !full.some((pool) => explains(pool, storage)))))
+    if (!withPools) for (const pool of full) found.push(fullPoolFinding(pool, yield* facts.onNode()))
+    return ok(found)
+  })
+}

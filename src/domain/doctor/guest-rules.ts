@@ -190,28 +190,36 @@ export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
   }))
 }
 
-/** Disks that were detached from their guests and kept. */
+/** A disk that was detached from its guest and kept. */
+interface UnusedDisk {
+  readonly guest: Guest
+  readonly key: string
+  readonly volume: string
+}
+
+export function unusedDisks(guest: Guest, config: Readonly<Record<string, unknown>>): UnusedDisk[] {
+  return Object.entries(config)
+    .filter(([key]) => /^unused\d+$/.test(key))
+    .map(([key, value]) => ({guest, key, volume: String(value)}))
+}
+
 export function unusedDiskFindings(
-  configs: readonly {readonly guest: Guest; readonly config: Readonly<Record<string, unknown>>}[],
+  disks: readonly UnusedDisk[],
   guests: readonly Guest[],
   storages: readonly StorageOnNode[],
 ): Diagnosis[] {
   const sizes = new Map(storages.flatMap(({volumes = []}) => volumes.map((entry) => [entry.volume, entry.sizeBytes])))
-  return configs.flatMap(({config, guest}) =>
-    Object.entries(config)
-      .filter(([key]) => /^unused\d+$/.test(key))
-      .map(([key, value]) => {
-        const name = guestArgumentFor(guest, guests)
-        const size = sizes.get(String(value))
-        return {
-          code: 'disk-unused',
-          severity: 'notice',
-          subject: name,
-          part: key,
-          message: `unused disk ${key}`,
-          evidence: `${String(value)}${size === undefined ? '' : `, ${formatSize(size)}`}`,
-          fix: proxmox(topicOf(guest.type), 'disk', 'remove', name, key),
-        }
-      }),
-  )
+  return disks.map(({guest, key, volume}) => {
+    const name = guestArgumentFor(guest, guests)
+    const size = sizes.get(volume)
+    return {
+      code: 'disk-unused',
+      severity: 'notice',
+      subject: name,
+      part: key,
+      message: `unused disk ${key}`,
+      evidence: `${volume}${size === undefined ? '' : `, ${formatSize(size)}`}`,
+      fix: proxmox(topicOf(guest.type), 'disk', 'remove', name, key),
+    }
+  })
 }

@@ -4,15 +4,7 @@ import type {HaStatus} from '../../domain/cluster/health.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {auditFindings, type AuditCheck} from '../../domain/doctor/audit-rules.js'
 import {notChecked, type Diagnosis} from '../../domain/doctor/finding.js'
-import {
-  diskFindings,
-  haFindings,
-  lockFindings,
-  orphanedDisks,
-  snapshotFindings,
-  strandingFindings,
-  unusedDiskFindings,
-} from '../../domain/doctor/guest-rules.js'
+import {haFindings, lockFindings, snapshotFindings, strandingFindings} from '../../domain/doctor/guest-rules.js'
 import {cephFindings, physicalDiskFindings} from '../../domain/doctor/hardware-rules.js'
 import {
   certificateFindings,
@@ -22,7 +14,6 @@ import {
   quorumFindings,
   seesGuests,
   seesStorages,
-  seesVolumes,
   serviceFindings,
   updateFindings,
   versionFindings,
@@ -30,23 +21,22 @@ import {
 import {replicationFindings} from '../../domain/doctor/replication-rules.js'
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
 import {tokenFindings} from '../../domain/doctor/token-rules.js'
-import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {failure, type Failure} from '../../domain/failure.js'
 import {nameOf} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
 import {readHaResources} from '../../domain/placement/ha-rules.js'
 import {isRecoveredByHa} from '../../domain/placement/ha-stranding.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
-import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {NodeInfoRepository} from '../../repositories/node/info.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {UnlockService} from '../guest/unlock.js'
-import {Inventory} from '../lookup/inventory.js'
 import {NodeInfoService} from '../node/info.js'
 import {HaStrandingService} from '../placement/ha-stranding.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
+import {leftoverDisks} from './disks.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
@@ -195,35 +185,7 @@ export const CHECKS = {
       ([permissions, onNode, expiry]) => [...permissionFindings(facts.settings.login, permissions, onNode), ...expiry],
     ),
 
-  disks: (facts) =>
-    ResultAsync.combine([withContents(facts), facts.resources(), facts.guests()] as const).andThen(
-      ([storages, {guests: all}, guests]) => {
-        const orphaned = orphanedDisks(storages, all)
-        const {pve} = facts
-        return ResultAsync.combine([
-          // Disks that look orphaned may belong to guests that the login cannot see.
-          facts.ofEach([...new Set(orphaned.map(({vmid}) => vmid))], (vmid) =>
-            pve
-              .repository(Inventory)
-              .isFree(vmid)
-              .map((free) => (free ? vmid : undefined)),
-          ),
-          facts.ofEach(
-            guests,
-            (guest) =>
-              pve
-                .repository(GuestRepository)
-                .config(guest)
-                .map((config) => ({config, guest})),
-            nameOf,
-          ),
-        ] as const).map(([vmids, configs]) => [
-          ...unavailableStorages(storages),
-          ...evaluateResults('disks', vmids, (free) => diskFindings(orphaned.filter(({vmid}) => free.includes(vmid)))),
-          ...evaluateResults('disks', configs, (known) => unusedDiskFindings(known, all, storages)),
-        ])
-      },
-    ),
+  disks: leftoverDisks,
 
   snapshots: (facts) =>
     ResultAsync.combine([facts.guests(), facts.resources()] as const).andThen(([guests, {guests: all}]) =>
@@ -282,17 +244,6 @@ function fromAudit(check: AuditCheck, facts: Facts, selected: readonly string[])
     const findings = report.findings.filter(({code}) => !isReported[code])
     return auditFindings(check, {findings, skipped: report.skipped})
   })
-}
-
-/** The storages, if the login may list all of their contents. */
-function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failure> {
-  return facts
-    .permissions()
-    .andThen((permissions) =>
-      seesVolumes(permissions)
-        ? facts.storages()
-        : failAsync('permission', 'Datastore.Allocate on /storage is required to see all disks'),
-    )
 }
 
 function haDisks(facts: Facts, {services}: HaStatus, resources: ClusterResources): ResultAsync<Diagnosis[], Failure> {

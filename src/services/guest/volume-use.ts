@@ -1,10 +1,13 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
 
+import {defined} from '../../domain/defined.js'
 import {ownerOf} from '../../domain/device/deletion.js'
-import {disksOf, storageOf} from '../../domain/device/disks.js'
+import {storageOf} from '../../domain/device/disks.js'
+import {referencesIn, refersTo, type VolumeReference} from '../../domain/device/volume-references.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestOnNode, topicOf, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
+import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -13,10 +16,11 @@ import {Service} from '../service.js'
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
 
-/** A guest that has a volume attached, now or after its next start. */
+/** A guest that has a volume attached, now, after its next start or in a snapshot. */
 export interface VolumeUser extends GuestOnNode {
   /** The drive's key, e.g. `ide2`. */
   readonly key: string
+  readonly snapshot?: string
 }
 
 export interface VolumeUse {
@@ -27,20 +31,46 @@ export interface VolumeUse {
 
 /** Finds the guests that use a volume. Proxmox VE deletes a volume without checking other guests. */
 export class VolumeUseService extends Service {
-  private readonly configs = this.pve.repository(ConfigRepository)
   private readonly limit = new NodeLimit()
 
+  /** The volumes that a guest and its snapshots name. Sends two requests, and one for each snapshot. */
+  references(guest: Guest): ResultAsync<VolumeReference[], Failure> {
+    const snapshots = this.pve.repository(SnapshotRepository)
+    return this.steps(async function* () {
+      const references = yield* this.#configured(guest)
+      const set = yield* snapshots.list(guest)
+      for (const {name} of set.snapshots) {
+        const config = await snapshots.config(guest, name)
+        // The snapshot was deleted meanwhile. Callers would take `not-found` to mean that the guest is gone.
+        if (config.isErr() && config.error.kind === 'not-found') continue
+        const texts = Object.fromEntries(Object.entries(yield* config).map(([key, value]) => [key, String(value)]))
+        for (const reference of referencesIn(guest.type, {now: texts, next: texts}))
+          references.push({...reference, snapshot: name})
+      }
+
+      return ok(references)
+    })
+  }
+
+  #configured(guest: Guest): ResultAsync<VolumeReference[], Failure> {
+    const configs = this.pve.repository(ConfigRepository)
+    return configs.settings(guest).map((settings) => referencesIn(guest.type, settings))
+  }
+
   /**
-   * Searches the disks of guests, with one request per guest.
+   * Searches the disks of guests. Snapshots count for guest disks, but not for ISO images, which hold no guest data.
    * @param volumesFor the volume IDs to search for in a guest
    */
   async find(guests: readonly Guest[], volumesFor: (guest: Guest) => readonly string[]): Promise<VolumeUse> {
-    const {cluster, configs, limit} = this
+    const {cluster, limit} = this
+    const read = (guest: Guest) =>
+      volumesFor(guest).some((volume) => ownerOf(volume) !== undefined)
+        ? this.references(guest)
+        : this.#configured(guest)
     const results = await fanOut(
       guests,
       (guest) => guestLabel(guest),
-      (guest) =>
-        limit.run(guest.node, async () => followingMigration(cluster, guest, (located) => configs.settings(located))),
+      (guest) => limit.run(guest.node, async () => followingMigration(cluster, guest, read)),
       {parallel: PARALLEL},
     )
     const users: VolumeUser[] = []
@@ -49,10 +79,10 @@ export class VolumeUseService extends Service {
       const guest = guests[index] as Guest
       if (result.ok) {
         const volumes = volumesFor(guest)
-        const disks = disksOf(guest.type, result.value)
-          .filter(({unused, volume}) => !unused || ownerOf(volume) === guest.vmid)
-          .filter((disk) => volumes.some((volume) => volume === disk.volume || volume === disk.next?.volume))
-        users.push(...disks.map(({key}) => ({...guestOnNode(guest), key})))
+        const disks = result.value
+          .filter(({key, volume}) => !key.startsWith('unused') || ownerOf(volume) === guest.vmid)
+          .filter((reference) => volumes.some((volume) => refersTo(reference, volume)))
+        users.push(...disks.map(({key, snapshot}) => ({...guestOnNode(guest), key, ...defined({snapshot})})))
       } else if (result.error.kind !== 'not-found') unknown.push({guest, failure: result.error})
     }
 
@@ -88,7 +118,9 @@ export class VolumeUseService extends Service {
         return {offline, use: await this.find(reachable, volumesFor)}
       })
       .andThen(({offline, use: {unknown, users}}) => {
-        if (users.length > 0) return err(inUse(action, users))
+        const attached = users.filter(({snapshot}) => snapshot === undefined)
+        if (attached.length > 0) return err(inUse(action, attached))
+        if (users[0] !== undefined) return err(inSnapshot(action, users[0]))
         const [unread] = unknown
         if (unread !== undefined) {
           const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`
@@ -101,6 +133,17 @@ export class VolumeUseService extends Service {
         return ok(offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`))
       })
   }
+}
+
+function inSnapshot(action: string, user: VolumeUser): Failure {
+  return failure(
+    'refused',
+    `cannot ${action}: snapshot "${user.snapshot}" of ${guestLabel(user)} uses a volume as ${user.key}`,
+    {
+      hint: `Delete that snapshot first, if you no longer need it. To see all: homelab proxmox snapshot list ${user.vmid}`,
+      details: {reason: 'in-use', usedBy: [user]},
+    },
+  )
 }
 
 function inUse(action: string, users: readonly VolumeUser[]): Failure {

@@ -175,6 +175,7 @@ describe('doctor findings while the autopilot runs', () => {
     expect(['/config', '/content', '/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0, 0, 0])
 
     await run('proxmox', 'vm', 'delete', 'scratch')
+    cluster.requests.length = 0
     expect(await news(RECHECK_SECONDS)).to.deep.equal([])
     expect(await news(2 * RECHECK_SECONDS)).to.deep.equal(['service_recovered scratch: unused disk unused0'])
     expect(['/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0])

@@ -65,6 +65,57 @@ describe('doctor', () => {
     ])
   })
 
+  describe('disks in use', () => {
+    const volume = 'local-lvm:vm-9999-disk-0'
+    const guests = () => cluster.simulator.world.store.of('guests')
+    const configure = (values: Record<string, string>) =>
+      guests().update(200, {config: {...guests().get(200)!.config, ...values}})
+    const snapshot = (id: string) =>
+      guests().update(200, {snapshots: {old: {config: {mp5: `${id},mp=/data`}, snaptime: 1}}})
+    const codes = async () => (await examine(['--check', 'disks'])).findings.map(({code}) => code)
+    const CASES: Record<string, [arrange: () => unknown, codes: string[]]> = {
+      'a container mounts it': [() => configure({mp5: `${volume},mp=/data`}), []],
+      'a container mounts its path': [() => configure({mp5: '/dev/pve/vm-9999-disk-0,mp=/data'}), []],
+      'it is an unused disk': [() => configure({unused0: volume}), ['disk-unused']],
+      'a snapshot names it': [() => snapshot(volume), []],
+      'snapshots cannot be read': [
+        () =>
+          cluster.simulator.faults.add({
+            kind: 'fail',
+            path: '/nodes/pve2/qemu/101/snapshot',
+            status: 403,
+            times: 'always',
+          }),
+        ['not-checked'],
+      ],
+      'a guest is hidden from the login': [
+        () => run('proxmox api put /access/acl -d path=/vms/200 -d users=automation@pve -d roles=NoAccess'.split(' ')),
+        ['not-checked'],
+      ],
+      'a node is offline': [
+        () => cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'}),
+        ['not-checked', 'not-checked'],
+      ],
+    }
+    for (const [title, [arrange, expected]] of Object.entries(CASES))
+      it(`doctor does not call a disk orphaned if ${title}`, async () => {
+        const data = ['vmid=9999', 'filename=vm-9999-disk-0', 'size=1G'].flatMap((pair) => ['-d', pair])
+        await run(['proxmox', 'api', 'post', '/nodes/pve1/storage/local-lvm/content', ...data])
+        expect(await codes()).to.deep.equal(['disk-orphaned'])
+        await arrange()
+        expect(await codes()).to.deep.equal(expected)
+      })
+
+    it("a disk in another guest's snapshot is neither reported nor deleted", async () => {
+      await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
+      snapshot('nas:103/vm-103-disk-0.qcow2')
+      expect(await codes()).to.deep.equal([])
+      const {exitCode, stderr} = await run(['proxmox', 'vm', 'delete', 'scratch'])
+      expect(exitCode).to.equal(8)
+      expect(stderr).to.contain('snapshot "old" of')
+    })
+  })
+
   it('doctor prints commands that fix its findings', async () => {
     const {simulator} = cluster
     await run(['proxmox', 'snapshot', 'create', 'git', 'before-upgrade'])

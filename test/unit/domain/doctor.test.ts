@@ -9,6 +9,7 @@ import {
   orphanedDisks,
   snapshotFindings,
   unusedDiskFindings,
+  unusedDisks,
   type GuestLock,
 } from '../../../src/domain/doctor/guest-rules.js'
 import {
@@ -317,7 +318,7 @@ describe('doctor: guests', () => {
     const volume = 'nas:200/vm-200-disk-1.raw'
     const nas = storage('nas', 'pve1', {volumes: [{volume, content: 'rootdir', sizeBytes: 1024}]})
     const config = {rootfs: 'nas:200/vm-200-disk-0.raw,size=4G', unused0: volume}
-    expect(unusedDiskFindings([{guest: DNS, config}], [DNS], [nas])).to.deep.equal([
+    expect(unusedDiskFindings(unusedDisks(DNS, config), [DNS], [nas])).to.deep.equal([
       {
         code: 'disk-unused',
         severity: 'notice',

@@ -15,6 +15,7 @@ import type {Column} from '../output/columns.js'
 const facts = [
   {key: 'content'},
   {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right'},
+  {key: 'freeBytes', header: 'FREE', format: asBytes, align: 'right', whole: true},
   {key: 'totalBytes', header: 'TOTAL', format: asBytes, align: 'right', whole: true},
   {key: 'usedFraction', header: 'USE%', format: asPercent, align: 'right', whole: true},
   {key: 'enabled', default: false},

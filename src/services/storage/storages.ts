@@ -23,6 +23,7 @@ interface StorageFacts extends Pick<StorageDefinition, 'content' | 'enabled' | '
   readonly status: StorageStatus
   readonly totalBytes?: number
   readonly usedBytes?: number
+  readonly freeBytes?: number
   /** Used space as a fraction from 0 to 1. */
   readonly usedFraction?: number
 }
@@ -340,13 +341,14 @@ function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; 
 
 function figures({totalBytes, usedBytes}: {readonly totalBytes?: number; readonly usedBytes?: number} = {}): Pick<
   StorageFacts,
-  'totalBytes' | 'usedBytes' | 'usedFraction'
+  'freeBytes' | 'totalBytes' | 'usedBytes' | 'usedFraction'
 > {
+  if (totalBytes === undefined || usedBytes === undefined) return defined({totalBytes, usedBytes})
   return {
-    ...defined({totalBytes, usedBytes}),
-    ...(totalBytes !== undefined &&
-      usedBytes !== undefined &&
-      totalBytes > 0 && {usedFraction: usedBytes / totalBytes}),
+    totalBytes,
+    usedBytes,
+    freeBytes: Math.max(0, totalBytes - usedBytes),
+    ...(totalBytes > 0 && {usedFraction: usedBytes / totalBytes}),
   }
 }
 

@@ -3,7 +3,7 @@ import {randomBytes} from 'node:crypto'
 import {AGENT_COMMANDS} from '../qemu/agent/commands.js'
 import {Figures, isEnabledOn, isShared} from '../views/node-figures.js'
 import {type ClusterFault, FaultError} from './fault.js'
-import {bringOnline, hang, mount, storageOfType, takeOffline, unmount} from './storage-faults.js'
+import {bringOnline, hang, mount, stopNfsd, storageOfType, takeOffline, unmount} from './storage-faults.js'
 
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -69,6 +69,11 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
 
     case 'storage-offline': {
       takeOffline(world, fault.storage)
+      break
+    }
+
+    case 'nfsd-down': {
+      stopNfsd(world, fault.storage)
       break
     }
 
@@ -173,6 +178,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
       break
     }
 
+    case 'nfsd-down':
     case 'storage-offline': {
       bringOnline(world, fault.storage)
       break

@@ -82,6 +82,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'storage-offline': {needs: ['storage']},
   'storage-hang': {needs: ['storage']},
+  'nfsd-down': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},
   'zfs-errors': {needs: ['storage']},
   'backup-damage': {needs: ['vmid'], takes: ['storage', 'damage']},

@@ -74,6 +74,8 @@ export type ClusterFault =
   | {readonly kind: 'storage-offline'; readonly storage: string}
   /** A mounted share hangs. So does the pvestatd of its nodes, and each API worker that touches the share. */
   | {readonly kind: 'storage-hang'; readonly storage: string}
+  /** An NFS server still answers mount requests, but serves no files. pvestatd continues. */
+  | {readonly kind: 'nfsd-down'; readonly storage: string}
   /** The disk of a directory storage is not mounted. Without `is_mountpoint`, new files go to the root file system. */
   | {readonly kind: 'storage-unmounted'; readonly storage: string}
   /** A scrub has found permanent errors in the ZFS pool of a storage, on all its nodes. */

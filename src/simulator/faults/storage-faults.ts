@@ -14,9 +14,17 @@ export function takeOffline(world: World, id: string): void {
   world.store.of('storages').update(id, {isOffline: true, lostAt: world.clock.nowMs()})
 }
 
-/** Undoes `takeOffline`, if the storage still exists. */
+/** Stops nfsd on the server of an NFS storage, while mountd still answers. @throws FaultError for other storages */
+export function stopNfsd(world: World, id: string): void {
+  storageOfType(world, id, ['nfs'])
+  takeOffline(world, id)
+  world.store.of('storages').update(id, {waitingForNfsd: []})
+}
+
+/** Undoes `takeOffline` and `stopNfsd`, if the storage still exists. */
 export function bringOnline({store}: World, id: string): void {
-  if (store.of('storages').has(id)) store.of('storages').update(id, {isOffline: undefined, lostAt: undefined})
+  if (store.of('storages').has(id))
+    store.of('storages').update(id, {isOffline: undefined, lostAt: undefined, waitingForNfsd: undefined})
 }
 
 /** Lets a mounted share hang, and with it the pvestatd of its nodes. @throws FaultError for other storages */

@@ -290,6 +290,8 @@ export interface StorageRecord {
   readonly hasDataErrors?: boolean
   /** Set if the storage is mounted, but every access to it blocks. */
   readonly isHung?: boolean
+  /** Set while only nfsd of an offline server is down: the nodes on which one API worker waits for it. */
+  readonly waitingForNfsd?: readonly string[]
   /** Set if the disk of a `dir` storage is not mounted. Its directory is then on the root file system. */
   readonly isUnmounted?: boolean
   /** When the storage last went offline or lost its disk, in epoch ms. */

@@ -21,6 +21,8 @@ export function checkActivation(storage: StorageRecord, node: string): void {
 
 function activationError(storage: StorageRecord, node: string): string | undefined {
   const {config, storage: id, type} = storage
+  if (storage.waitingForNfsd !== undefined)
+    return `unable to activate storage '${id}' - directory '/mnt/pve/${id}' does not exist or is unreachable`
   if (storage.isOffline) {
     if (type !== 'pbs') return `storage '${id}' is not online`
     return `${id}: error fetching datastores - 500 Can't connect to ${config['server']}:${config['port'] ?? 8007} (No route to host)`

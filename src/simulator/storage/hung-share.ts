@@ -16,8 +16,10 @@ const PROXY_TIMEOUT_SECONDS = 30
 export function workerGate(call: Call): Promise<never> | undefined {
   const {node, world} = call
   const {blockedWorkers = 0} = world.node(node)
-  if (blockedWorkers < WORKERS) {
-    const hung = [...world.store.of('storages').values()].filter((storage) => storage.isHung)
+  const storages = [...world.store.of('storages').values()]
+  const waiting = storages.filter(({waitingForNfsd}) => waitingForNfsd?.includes(node))
+  if (blockedWorkers + waiting.length < WORKERS && !startWaitingForNfsd(call)) {
+    const hung = storages.filter((storage) => storage.isHung)
     if (!hung.some((storage) => isEnabledOn(storage, node) && touches(call, storage))) return undefined
     world.store.of('nodes').update(node, {blockedWorkers: blockedWorkers + 1})
   }
@@ -25,6 +27,17 @@ export function workerGate(call: Call): Promise<never> | undefined {
   return world.clock.sleep(PROXY_TIMEOUT_SECONDS, {lasting: true}).then(() => {
     throw new ProxyError(596, 'Connection timed out')
   })
+}
+
+/** Without nfsd, only a node's first listing blocks a worker. Later ones fail when they activate the storage. */
+function startWaitingForNfsd(call: Call): boolean {
+  if (call.template !== '/nodes/{node}/storage/{storage}/content') return false
+  const storages = call.world.store.of('storages')
+  const id = call.required('storage')
+  const waiting = storages.get(id)?.waitingForNfsd
+  if (waiting === undefined || waiting.includes(call.node)) return false
+  storages.update(id, {waitingForNfsd: [...waiting, call.node]})
+  return true
 }
 
 function touches(call: Call, storage: StorageRecord): boolean {

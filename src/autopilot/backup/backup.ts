@@ -293,12 +293,12 @@ async function scanBeforeBackup(
   target: BackupTarget,
   batch: ScanBatch | undefined,
 ): Promise<void> {
-  const scanned = await scanTarget(autopilot, target, {batch})
+  const scanned = await scanTarget(autopilot, target, {batch, isNamed: true})
   if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
   const unknown = copyTargets(autopilot.settings, [target.service]).filter(
     (copy) => autopilot.catalog.scan(copy) === undefined,
   )
-  const scans = await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
+  const scans = await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy, {isNamed: true})))
   for (const scan of scans) ignoreFailure(scan, 'the scan records its own failure')
 }
 

@@ -277,7 +277,7 @@ function copyNewest(
 ): ReturnType<typeof ensureCopy> {
   const {name} = target.service
   const primary = primaryTarget(autopilot.settings, target.service)
-  return scanTarget(autopilot, primary).andThen(() => {
+  return scanTarget(autopilot, primary, {isNamed: true}).andThen(() => {
     const original = backupToCopy(autopilot, primary)
     if (original !== undefined) return ensureCopy(autopilot, target, original, options)
     const hint = `To make a backup: homelab autopilot backup run ${name}`
@@ -294,7 +294,7 @@ function ensureCopy(
 ): ResultAsync<{readonly receipt: Receipt; readonly isNew: boolean}, Failure> {
   const {catalog, state} = autopilot
   return safeTry(async function* () {
-    const {destination} = yield* scanTarget(autopilot, target, {batch})
+    const {destination} = yield* scanTarget(autopilot, target, {batch, isNamed: true})
     const ofBackup = (): Replica[] =>
       catalog
         .replicas(target)

@@ -22,6 +22,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {reviewTarget} from './findings.js'
 import {scanTarget, type ScanOptions} from './scan.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 const YEAR_MS = 365 * DAY_MS
 
@@ -123,10 +124,11 @@ export function chooseBackup(...search: Parameters<typeof searchBackups>): Resul
 export function searchBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {from, ...choice}: BackupChoice & {readonly from?: string} = {},
+  {from, isNamed: isNeeded, ...choice}: BackupChoice & StorageAccess & {readonly from?: string} = {},
 ): ResultAsync<Search & {readonly newest: Backup}, Failure> {
   const {settings, timing} = autopilot
   const primary = primaryTarget(settings, service)
+  const isNamed = isNeeded ?? (from !== undefined || choice.id !== undefined)
   return safeTry(async function* () {
     const targets =
       from === undefined
@@ -140,7 +142,10 @@ export function searchBackups(
     const best = () => selectBackup(candidates(), choice, timing.now())
     for (const target of targets) {
       if (!mayHaveBetterBackup(autopilot, target, best(), choice)) continue
-      const listed = await listBackups(autopilot, target, {withOthers: target === primary && choice.id !== undefined})
+      const listed = await listBackups(autopilot, target, {
+        isNamed,
+        withOthers: target === primary && choice.id !== undefined,
+      })
       if (listed.isOk()) found.push(...listed.value)
       else failures.set(target, listed.error)
       if (target === primary) elsewhere = await searchOtherStorages(autopilot, service)
@@ -148,7 +153,7 @@ export function searchBackups(
 
     // If no backup was found, widen the search. Include former guests with the same service name.
     if (best() === undefined && from === undefined && choice.id === undefined)
-      found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
+      found.push(...(await listBackups(autopilot, primary, {isNamed, withOthers: true}).unwrapOr([])))
     const newest = best()
     const messages = [...failures.values()].map(({message}) => message)
     const unsearched = elsewhere.unsearched.filter((message) => !messages.includes(message))

@@ -185,7 +185,7 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   const batch = new ScanBatch(autopilot, targets)
   const failures = new Map<BackupTarget, Result<never, Failure>>()
   for (const target of targets) {
-    const checked = await scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
+    const checked = await scanTarget(autopilot, target, {batch, isNamed: true}).andThen(({destination}) =>
       scrubTarget(autopilot, target, destination),
     )
     if (checked.isErr()) failures.set(target, err(checked.error))
@@ -197,7 +197,7 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   // affected.
   if (pruned.isErr())
     for (const {target} of verified)
-      ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
+      ignoreFailure(await scanTarget(autopilot, target, {isNamed: true}), 'the scan records its own failure')
   const results = targets.map((target) => {
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
     return [target.name, report(autopilot, target, result)] as const

@@ -32,6 +32,7 @@ import {
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import type {Owner} from '../core/state/catalog.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
@@ -61,11 +62,9 @@ export class ScanBatch {
   readonly #before: ReadonlyMap<string, readonly Replica[]>
   readonly #startedAt: number
 
-  /** @param isCheck true if no backup or restore needs the lists, so that storages that may hang are skipped */
   constructor(
     private readonly autopilot: Autopilot,
     targets: readonly BackupTarget[],
-    readonly isCheck = false,
   ) {
     this.#before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
     this.#startedAt = autopilot.timing.now()
@@ -81,7 +80,7 @@ export class ScanBatch {
   }
 }
 
-export interface ScanOptions {
+export interface ScanOptions extends StorageAccess {
   /**
    * True to also list the service's backups on other storages, and backups of earlier guests that had the same service
    * name. This may be slow.
@@ -98,7 +97,7 @@ export interface ScanOptions {
 export function scanTarget(
   autopilot: Autopilot,
   target: BackupTarget,
-  {batch, withOthers = false}: ScanOptions = {},
+  {batch, isNamed, withOthers = false}: ScanOptions = {},
 ): ResultAsync<ScanResult, Failure> {
   const {catalog, drivers, signal, state} = autopilot
   // Take the list of known backups before listing the destination. Otherwise, a backup that another process stores in
@@ -109,7 +108,7 @@ export function scanTarget(
   let owner: Owner = {}
   return safeTry(async function* () {
     const destination = yield* drivers.destination(target)
-    const listed = await destination.list({known, withOthers, ...defined({batch: batched && batch})})
+    const listed = await destination.list({known, withOthers, ...defined({batch: batched && batch, isNamed})})
     if (listed.isErr() && batched !== undefined) owner = await ownerOf(destination, batch)
     const listing = yield* listed
     yield* checkDistinct(autopilot, target, listing)

@@ -15,6 +15,7 @@ import {storeCommand} from './findings.js'
 import {freeSpace} from './forecast.js'
 import {reclaimSpace} from './prune.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /**
  * After a backup failed on a full disk, it is retried if cleanup has increased the free space by at least this factor.
@@ -69,7 +70,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
       return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
     // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
     if (sent.isErr() && sent.error.kind === 'check-failed')
-      ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
+      ignoreFailure(await scanTarget(autopilot, target, NAMED), 'the scan records its own failure')
     return sent
   })
 }

@@ -53,7 +53,7 @@ export async function refreshTargets(
   budgetBytes = Infinity,
 ): Promise<void> {
   const {catalog, signal, state} = autopilot
-  const batch = new ScanBatch(autopilot, targets, true)
+  const batch = new ScanBatch(autopilot, targets)
   const refresh = (target: BackupTarget) =>
     scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
       // Do not verify while a run is working on these backups. It may be deleting some, which would be mistaken for

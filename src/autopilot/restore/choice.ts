@@ -102,7 +102,7 @@ export function chooseForRestore(
   const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
   const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
   return safeTry(async function* () {
-    const {found, newest, unsearched} = yield* searchBackups(autopilot, service, request)
+    const {found, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
     const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
     if (request.id !== undefined) {
       const {problem} = await chooseAmong([newest], newest, {find, tests})

@@ -7,6 +7,7 @@ import {type WithCreatedAt} from '../../domain/time/output.js'
 
 import type {Backup} from '../../domain/backup/backup.js'
 import type {Column} from '../output/columns.js'
+import {defined} from '../../domain/defined.js'
 
 export const backupArg = Args.string({
   description:
@@ -45,8 +46,12 @@ export const backupFields: readonly Column<WithCreatedAt<Backup>>[] = [
 
 /** Base of commands for a single backup. */
 export abstract class BackupCommand<R extends object = object> extends BaseCommand<R> {
+  /** True if the command changes no backup. It may then choose one although a storage was skipped. */
+  protected readonly onlyReads: boolean = false
+
   protected async backup(text: string, node?: string): Promise<Backup> {
     const inventory = await this.use(BackupInventoryService)
-    return this.unwrap(inventory.find(text, node === undefined ? {} : {node}))
+    const onSkipped = this.onlyReads ? (warning: string) => this.warning(warning) : undefined
+    return this.unwrap(inventory.find(text, defined({node, onSkipped})))
   }
 }

@@ -9,5 +9,5 @@ export const backupPlaceFlags = {
 }
 
 export function backupPlaces({node, storage}: FlagValues<typeof backupPlaceFlags>): BackupPlaces {
-  return defined({node, storages: storage})
+  return defined({node, storages: storage, isNamed: storage !== undefined})
 }

@@ -12,6 +12,8 @@ export interface ClusterResources {
    * available, without usage figures; see `asReported`.
    */
   readonly stalled?: readonly string[]
+  /** The storages that may hang. They are only looked up if a node is stalled. */
+  readonly shares?: readonly string[]
 }
 
 /** A node as `GET /cluster/status` describes it. */

@@ -7,6 +7,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {ImportMetadata} from '../../domain/import/metadata.js'
 import type {ImportSource} from '../../domain/import/source.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 const metadataReply = z.object({
   'create-args': record,
@@ -18,8 +19,8 @@ const metadataReply = z.object({
 /** VMs of other hypervisors on the storages of a node: `/nodes/{node}/storage/{storage}/content|import-metadata`. */
 export class ImportSourceRepository extends VolumeApi {
   /** The VMs of an ESXi storage, or the OVA and OVF files of another one. */
-  list(node: string, storage: string): ResultAsync<Omit<ImportSource, 'nodes'>[], Failure> {
-    return this.content('VMs to import', node, storage, {content: 'import'}).map((rows) =>
+  list(node: string, storage: string, access?: StorageAccess): ResultAsync<Omit<ImportSource, 'nodes'>[], Failure> {
+    return this.content('VMs to import', node, storage, {content: 'import'}, access).map((rows) =>
       rows.flatMap((row): Omit<ImportSource, 'nodes'>[] => {
         const volume = asText(row.volid) ?? ''
         if (!volume.startsWith(`${storage}:`)) return []

@@ -20,6 +20,7 @@ import {
   type Fields,
 } from '../reply.js'
 import {hasUploadMark} from '../../domain/backup/upload-mark.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 /** The settings of a node's `vzdump.conf`, and the retention of the storage. */
 interface BackupDefaults {
@@ -110,15 +111,20 @@ export class BackupRepository extends VolumeApi {
   }
 
   /** @param vmid the VMID in the names of the backups, which also matches uploads */
-  list(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {
-    return this.content('backups', node, storage, {content: 'backup', vmid}).map((rows) =>
+  list(node: string, storage: string, vmid?: number, access?: StorageAccess): ResultAsync<BackupVolume[], Failure> {
+    return this.content('backups', node, storage, {content: 'backup', vmid}, access).map((rows) =>
       rows.map((row) => volumeFrom(row)),
     )
   }
 
   /** Lists backups without their details. It previews a prune that keeps everything, which needs only Datastore.Audit. */
-  listNames(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {
-    return this.prunePlan(node, storage, defined({keep: 'keep-all=1', vmid})).map((entries) =>
+  listNames(
+    node: string,
+    storage: string,
+    vmid?: number,
+    access?: StorageAccess,
+  ): ResultAsync<BackupVolume[], Failure> {
+    return this.prunePlan(node, storage, defined({keep: 'keep-all=1', vmid}), access).map((entries) =>
       entries.map(({mark, ...entry}) => ({...entry, protected: mark === 'protected', detailsHidden: true})),
     )
   }
@@ -147,8 +153,13 @@ export class BackupRepository extends VolumeApi {
   }
 
   /** Shows which backups would be deleted, without deleting any; `GET …/prunebackups`. */
-  prunePlan(node: string, storage: string, selection: PruneSelection): ResultAsync<PruneEntry[], Failure> {
-    return requestRows(`preview the pruning of storage ${storage}`, () =>
+  prunePlan(
+    node: string,
+    storage: string,
+    selection: PruneSelection,
+    access?: StorageAccess,
+  ): ResultAsync<PruneEntry[], Failure> {
+    return this.listing(`preview the pruning of storage ${storage}`, {...access, node, storage}, () =>
       this.at(node, storage).prunebackups.$get(pruneQuery(selection)),
     ).map((rows) => rows.map((row) => pruneEntryFrom(row)))
   }

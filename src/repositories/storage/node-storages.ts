@@ -7,12 +7,15 @@ import {stalledFailure, VolumeApi} from './volume-api.js'
 import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
 import {allowsContent, broadContentType, hasGuestVolumes, narrowestContent} from '../../domain/storage/content.js'
 import {hasUploadMark} from '../../domain/backup/upload-mark.js'
+import {mayHang, type StorageAccess} from '../../domain/cluster/stalled.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */
   readonly active: boolean
   /** Set if the node was not asked. `active` is then a guess, and the usage figures are absent. */
   readonly isAssumed?: true
+  /** Only for assumed states: true if the storage may be a network share. */
+  readonly mayHang?: boolean
   readonly totalBytes?: number
   readonly usedBytes?: number
   /** Available space, which can be less than the total minus the used space. */
@@ -61,7 +64,7 @@ export class NodeStorageRepository extends VolumeApi {
         const selected = states.filter(
           (state) => state.enabled && content.some((type) => allowsContent(state.content, type)),
         )
-        const isSafe = content.every((type) => hasGuestVolumes([type])) && !selected.some(mayBeShare)
+        const isSafe = content.every((type) => hasGuestVolumes([type])) && !selected.some((state) => state.mayHang)
         return isSafe ? send() : ok(selected)
       })
     const listed = content.length === 0 ? okAsync([]) : this.guarded(node, undefined, {send, ifStalled})
@@ -91,9 +94,19 @@ export class NodeStorageRepository extends VolumeApi {
   /** The states that the configuration implies, which touches no storage: an enabled storage counts as active. */
   assumed(node: string): ResultAsync<StorageState[], Failure> {
     return new StorageRepository(this.connection).list().map((definitions) =>
-      definitions.map(({content, enabled, nodes, shared, storage, type}) => {
+      definitions.map((definition) => {
+        const {content, enabled, nodes, shared, storage, type} = definition
         const isUsable = enabled && (nodes?.includes(node) ?? true)
-        return {storage, type, content, enabled: isUsable, active: isUsable, shared, isAssumed: true}
+        return {
+          storage,
+          type,
+          content,
+          enabled: isUsable,
+          active: isUsable,
+          shared,
+          isAssumed: true,
+          mayHang: mayHang(definition),
+        }
       }),
     )
   }
@@ -114,8 +127,9 @@ export class NodeStorageRepository extends VolumeApi {
     node: string,
     storage: string,
     filter: {readonly vmid?: number; readonly content?: string} = {},
+    access?: StorageAccess,
   ): ResultAsync<Volume[], Failure> {
-    return this.content('volumes', node, storage, filter).map((rows) => rows.map((row) => volumeFrom(row)))
+    return this.content('volumes', node, storage, filter, access).map((rows) => rows.map((row) => volumeFrom(row)))
   }
 
   #states(node: string, content?: readonly string[]): ResultAsync<StorageState[], Failure> {
@@ -123,11 +137,6 @@ export class NodeStorageRepository extends VolumeApi {
       this.api.nodes.$(node).storage.$get(defined({content: content?.join(',')})),
     ).map((rows) => rows.map((row) => stateFrom(row)))
   }
-}
-
-/** A directory can be the mount point of a share. */
-function mayBeShare({shared, storage, type}: StorageState): boolean {
-  return shared || (type === 'dir' && storage !== 'local')
 }
 
 function stateFrom(row: Fields): StorageState {

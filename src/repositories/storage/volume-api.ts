@@ -4,10 +4,11 @@ import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, t
 import {Repository} from '../repository.js'
 
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {stallReason} from '../../domain/cluster/stalled.js'
+import {mayHang, skippedStorage, stallReason, type StorageAccess} from '../../domain/cluster/stalled.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {isUnanswered} from '../failure.js'
 import {NodeRepository} from '../node/nodes.js'
+import {StorageRepository} from './storages.js'
 
 /** A node sends its status every ten seconds. */
 const MAX_STATUS_AGE_SECONDS = 20
@@ -53,11 +54,37 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
     node: string,
     storage: string,
     filter: {readonly vmid?: number | undefined; readonly content?: string},
+    access?: StorageAccess,
   ): ResultAsync<Fields[], Failure> {
     const action = `list the ${what} of storage ${storage} on node ${node}`
-    return this.guarded(node, storage, {
-      send: () => requestRows(action, () => this.at(node, storage).content.$get(defined({...filter}))),
-      ifStalled: () => stalledFailure(`${action}, which did not answer`, node),
+    return this.listing(action, {...access, node, storage}, () =>
+      this.at(node, storage).content.$get(defined({...filter})),
+    )
+  }
+
+  /**
+   * Sends a request that lists a storage. Every listing must go through this method: on a stalled node, it fails with
+   * `skippedStorage` for a storage that may hang, unless that storage is named.
+   */
+  protected listing(
+    action: string,
+    {isNamed, node, storage}: StorageAccess & {readonly node: string; readonly storage: string},
+    request: Parameters<typeof requestRows>[1],
+  ): ResultAsync<Fields[], Failure> {
+    const send = () =>
+      this.guarded(node, storage, {
+        send: () => requestRows(action, request),
+        ifStalled: () => stalledFailure(`${action}, which did not answer`, node),
+      })
+    if (isNamed === true || !this.connection.storageWatch.isSuspect(node)) return send()
+    return this.mustSkip(node, storage).andThen((mustSkip) => (mustSkip ? err(skippedStorage(node, storage)) : send()))
+  }
+
+  private mustSkip(node: string, storage: string): ResultAsync<boolean, Failure> {
+    return new StorageRepository(this.connection).list().andThen((definitions) => {
+      // The server refuses a storage that does not exist, or that this login cannot see, without touching it.
+      const isShare = definitions.some((definition) => definition.storage === storage && mayHang(definition))
+      return isShare ? this.isStalled(node) : ok(false)
     })
   }
 

@@ -1,4 +1,4 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {AuditFacts, GuestFacts} from '../../domain/audit/facts.js'
 import {originalVmid, type Backup} from '../../domain/backup/backup.js'
 import {isUsable} from '../../domain/backup/coverage.js'
@@ -10,9 +10,10 @@ import {NO_BACKUP} from '../../domain/restore-test/result.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupAuditService} from '../audit/audit.js'
-import {BackupInventoryService} from '../backup/find.js'
+import {BackupInventoryService, skippedBackups} from '../backup/find.js'
 import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
+import {wasSkipped} from '../../domain/cluster/stalled.js'
 
 /** A guest and the backup to test. */
 export interface Subject {
@@ -46,6 +47,7 @@ export class SubjectService extends Service {
 
         const {guests: existing} = yield* cluster.current({names: [name]})
         const ofDeleted = findGuestsByName(existing, name).length === 0 ? await inventory.find(name) : undefined
+        if (ofDeleted?.isErr() === true && wasSkipped(ofDeleted.error)) return err(ofDeleted.error)
         if (ofDeleted?.isOk() === true) backups.push(ofDeleted.value)
         else names.push(name)
       }
@@ -57,18 +59,20 @@ export class SubjectService extends Service {
       const subjects = facts.audited
         .filter(({guest}) => guests.some(({vmid}) => vmid === guest.vmid))
         .filter(({config, guest}) => names.length > 0 || !isTestGuest(guest, config))
-        .map((audited) => newestOf(audited))
+        .map((audited) => newestOf(audited, facts))
       for (const backup of backups) subjects.push(yield* subjectOf(backup, facts))
       return ok({subjects, facts})
     })
   }
 }
 
-function newestOf({backups, foreign, guest}: GuestFacts): Subject {
+function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts): Subject {
   const [newest] = backups
   const older = backups.find(({time}) => time !== newest?.time)
   const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
   if (newest === undefined) {
+    const skipped = unlisted.find(({isSkipped}) => isSkipped)
+    if (skipped !== undefined) return {...subject, backup: err(skippedBackups(skipped))}
     const hints = [
       `To make one: homelab proxmox backup run ${guest.vmid}`,
       foreign[0] &&

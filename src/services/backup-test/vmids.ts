@@ -24,7 +24,8 @@ export class TestVmidService extends Service {
       if (checked.isOk()) {
         // The restore would add such disks to the test guest, and they would be deleted with it.
         const disks = await this.pve.service(DeleteService).unreferenced({node, vmid})
-        if (disks.length === 0) return ok(vmid)
+        if (disks.isErr()) return err(disks.error)
+        if (disks.value.length === 0) return ok(vmid)
       } else if (isVmidRetired(checked.error)) {
         // The datacenter forbids reuse. Counting up would take one request for each earlier test.
         start = first + Math.floor(this.clock.random() * (last - first))

@@ -10,6 +10,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import {withUploadMark} from '../../domain/backup/upload-mark.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 export interface BackupDetails extends Backup {
   /** Path on the node. */
@@ -156,7 +157,7 @@ export class BackupChangeService extends Service {
   }
 
   private listed({node, storage, vmid, volume}: Backup) {
-    return this.backups.list(node, storage, vmid).map((rows) => rows.find((row) => row.volume === volume))
+    return this.backups.list(node, storage, vmid, NAMED).map((rows) => rows.find((row) => row.volume === volume))
   }
 }
 

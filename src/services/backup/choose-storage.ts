@@ -35,7 +35,7 @@ export class BackupStorages extends Service {
       const writable: StorageState[] = []
       for (const state of yield* pve.repository(NodeStorageRepository).list(node, ['backup'])) {
         const isFull = state.freeBytes === 0 && state.type !== 'pbs'
-        if (!state.enabled || !state.active || isFull) continue
+        if (!state.enabled || !state.active || isFull || state.mayHang) continue
         const path = `/storage/${state.storage}`
         const granted = yield* pve.repository(AccessRepository).permissions(path)
         if (Object.hasOwn(granted[path] ?? {}, 'Datastore.AllocateSpace')) writable.push(state)

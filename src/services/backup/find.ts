@@ -29,15 +29,15 @@ import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {stallReason} from '../../domain/cluster/stalled.js'
+import {skippedStorage, stallReason, wasSkipped, type StorageAccess} from '../../domain/cluster/stalled.js'
 
 const PARALLEL = 4
 
-export interface BackupPlaces {
+export interface BackupPlaces extends StorageAccess {
   readonly storages?: readonly string[]
   readonly node?: string
-  /** True for a check or an overview, which leaves out the storages of stalled nodes. */
-  readonly isCheck?: boolean
+  /** Lets a search or a prune continue without a skipped storage, and receives the warning. By default, they fail. */
+  readonly onSkipped?: (warning: string) => Promise<void>
 }
 
 /** The guest that a backup belongs to, which may have been deleted. */
@@ -66,7 +66,7 @@ export interface BackupInventory {
 /** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
 export type BackupPlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'>
 
-interface ListingOptions {
+interface ListingOptions extends StorageAccess {
   /** The login's privileges. With them, the list includes the backups that the login may not read. */
   readonly permissions?: Permissions
   readonly vmid?: number | undefined
@@ -107,7 +107,7 @@ export class BackupInventoryService extends Service {
 
   /** Lists all backups of the cluster, for a check. It never fails: a storage that cannot be listed is in `unseen`. */
   async survey(resources: ClusterResources, options: ListingOptions): Promise<BackupInventory> {
-    const placed = backupStoragesToList(resources, {isCheck: true}).unwrapOr({requested: [], unseen: []})
+    const placed = backupStoragesToList(resources, {}).unwrapOr({requested: [], unseen: []})
     const {backups, unseen} = await this.listPlaces(resources, placed.requested, options)
     return {backups, unseen: [...placed.unseen, ...unseen]}
   }
@@ -138,9 +138,10 @@ export class BackupInventoryService extends Service {
           continue
         }
 
-        const backups = notesIn === undefined ? [] : (yield* this.list(notesIn)).backups
-        const noted = ownersInNotes(backups, name, guests)
-        if (noted.length === 0) return err(noGuest(name, guests))
+        const listed = notesIn === undefined ? undefined : yield* this.list(notesIn)
+        const noted = ownersInNotes(listed?.backups ?? [], name, guests)
+        const skipped = listed?.unseen.find(({isSkipped}) => isSkipped)
+        if (noted.length === 0) return err(skipped === undefined ? noGuest(name, guests) : skippedBackups(skipped))
         owners.push(...noted)
       }
 
@@ -150,7 +151,10 @@ export class BackupInventoryService extends Service {
 
   private volume(volume: string, {node}: BackupPlaces): ResultAsync<Backup, Failure> {
     const name = parseBackupVolume(volume)
-    const places = {...(name !== undefined && {storages: [name.storage]}), ...(node !== undefined && {node})}
+    const places = {
+      ...(name !== undefined && {storages: [name.storage], isNamed: true}),
+      ...(node !== undefined && {node}),
+    }
     return this.cluster
       .resources(undefined, places.storages ?? 'all')
       .andThen((resources) => new ResultAsync(this.collect(resources, places, undefined, {vmid: name?.vmid})))
@@ -175,7 +179,10 @@ export class BackupInventoryService extends Service {
       const owner = ownerCalled(resources.guests, reference.guest)
       if (owner.isErr()) return errAsync(owner.error)
       const desired = owner.value === undefined ? undefined : [owner.value]
-      return new ResultAsync(this.collect(resources, places, desired)).andThen(({backups, unseen}) => {
+      const listed = new ResultAsync(this.collect(resources, places, desired)).andThrough(
+        ({unseen}) => new ResultAsync(acceptSkipped(unseen, places)),
+      )
+      return listed.andThen(({backups, unseen}) => {
         const candidates = owner.value === undefined ? namedInNotes(backups, reference.guest) : backups
         const owned = sameOwner(candidates, reference.guest)
         if (owned.isErr()) return err(owned.error)
@@ -220,7 +227,11 @@ export class BackupInventoryService extends Service {
     // A backup server lists the backups of a single guest faster.
     const [only, another] = owners ?? []
     const vmid = another === undefined ? only?.vmid : undefined
-    const {backups, failures, unseen} = await this.listPlaces(resources, placed.value.requested, {vmid, ...options})
+    const {backups, failures, unseen} = await this.listPlaces(resources, placed.value.requested, {
+      vmid,
+      isNamed: places.isNamed,
+      ...options,
+    })
     if (failures[0] !== undefined && placed.value.requested.length === 1) return err(failures[0])
     const desired =
       owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))
@@ -250,8 +261,9 @@ export class BackupInventoryService extends Service {
         node,
         reason: error.message,
         ...(error.kind === 'permission' && {isDenied: true as const}),
+        ...(wasSkipped(error) && {reason: stallReason(node), isSkipped: true as const}),
       })),
-      failures: failed.map(({error}) => error),
+      failures: failed.map(({error}) => error).filter((error) => !wasSkipped(error)),
     }
   }
 
@@ -284,7 +296,8 @@ export class BackupInventoryService extends Service {
       const request = this.listVolumes(node, storage, options)
       const listed = await (options.timeoutMs === undefined ? request : within(request, options.timeoutMs))
       if (listed.isOk()) return ok(listed.value.map((row) => backupFrom(row, {node, shared, storage})))
-      last = listed.error
+      // Stalled nodes come last, and must not hide the failure of a node that was asked.
+      if (node === nodes[0] || !wasSkipped(listed.error)) last = listed.error
     }
 
     return err(last)
@@ -293,17 +306,40 @@ export class BackupInventoryService extends Service {
   private listVolumes(
     node: string,
     storage: string,
-    {permissions, vmid}: ListingOptions,
+    {isNamed, permissions, vmid}: ListingOptions,
   ): ResultAsync<BackupVolume[], Failure> {
-    return this.backups.list(node, storage, vmid).andThen((visible) => {
+    return this.backups.list(node, storage, vmid, {isNamed}).andThen((visible) => {
       if (permissions === undefined || seesBackups(permissions, storage)) return ok(visible)
       const known = new Set(visible.map(({volume}) => volume))
       return this.backups
-        .listNames(node, storage, vmid)
+        .listNames(node, storage, vmid, {isNamed})
         .map((all) => [...visible, ...all.filter(({volume}) => !known.has(volume))])
         .orElse((failed) => (visible.length > 0 ? ok(visible) : err(hiddenBackups(storage, failed))))
     })
   }
+}
+
+/** Names a skipped storage, and the command that lists its backups. */
+export function skippedBackups({node, storage}: Pick<UnlistedStorage, 'node' | 'storage'>): Failure {
+  return skippedStorage(node, storage, 'backup list --storage')
+}
+
+/** A skipped storage may hold the backup that `GUEST@WHEN` means, so choosing another one needs `onSkipped`. */
+async function acceptSkipped(
+  unseen: readonly UnlistedStorage[],
+  {onSkipped}: BackupPlaces,
+): Promise<Result<void, Failure>> {
+  for (const place of unseen.filter(({isSkipped}) => isSkipped)) {
+    const skipped = skippedBackups(place)
+    if (onSkipped === undefined)
+      return err({
+        ...skipped,
+        hint: 'Name the backup by its volume ID. To list the other storages: homelab proxmox backup list',
+      })
+    await onSkipped(skipped.message)
+  }
+
+  return ok()
 }
 
 /**
@@ -336,7 +372,7 @@ export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'no
  */
 export function backupStoragesToList(
   {nodes, stalled = [], storages}: ClusterResources,
-  {isCheck, node, storages: named}: BackupPlaces,
+  {node, storages: named}: BackupPlaces,
 ): Result<{requested: BackupPlace[]; unseen: UnlistedStorage[]}, Failure> {
   if (node !== undefined && !nodes.some((nodeEntry) => nodeEntry.node === node)) return err(nodeNotFound(node, nodes))
 
@@ -363,7 +399,7 @@ export function backupStoragesToList(
   const online = new Set(nodes.filter(({status}) => status !== 'offline').map((nodeEntry) => nodeEntry.node))
   const isStalled = (nodeStorage: NodeStorage): boolean => stalled.includes(nodeStorage.node)
   const usable = (nodeStorage: NodeStorage): boolean =>
-    isStalled(nodeStorage) ? !isCheck && nodeStorage.available : nodeStorage.available && online.has(nodeStorage.node)
+    (nodeStorage.available || isStalled(nodeStorage)) && online.has(nodeStorage.node)
   const requested: BackupPlace[] = []
   const unseen: UnlistedStorage[] = []
   for (const storage of new Set(seen.map((nodeStorage) => nodeStorage.storage))) {
@@ -377,8 +413,7 @@ export function backupStoragesToList(
     for (const unusable of entries.filter((entry) => !usable(entry))) {
       if (shared && suitable.length > 0) continue
       const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
-      const why = isStalled(unusable) ? {reason: stallReason(unusable.node), isSkipped: true as const} : {reason}
-      unseen.push({storage, node: unusable.node, ...why})
+      unseen.push({storage, node: unusable.node, reason})
     }
   }
 

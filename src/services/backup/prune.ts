@@ -17,13 +17,14 @@ import {isInFuture} from '../../domain/time/clock.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {BackupRepository, type BackupVolume, type PruneEntry} from '../../repositories/storage/backups.js'
 import {BackupChangeService} from './change.js'
-import {backupStoragesToList, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
+import {backupStoragesToList, skippedBackups, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
+import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
 
 interface PruneRequest {
   readonly places: BackupPlaces
@@ -101,7 +102,7 @@ export class BackupPruneService extends Service {
       ? await this.tasks.waitOk(sent.value, `pruning of ${guestNoun(type)} ${vmid} on ${storage}`, waitOptions)
       : ok(undefined)
     if (ended.isErr()) return err(ended.error)
-    const listed = await this.backups.list(node, storage, vmid)
+    const listed = await this.backups.list(node, storage, vmid, NAMED)
     if (listed.isErr()) return err(listed.error)
     const remainingVolumes = new Set(listed.value.map(({volume}) => volume))
     const wrong = plan.backups.filter(({mark, volume}) => remainingVolumes.has(volume) === (mark === 'remove'))
@@ -122,11 +123,13 @@ export class BackupPruneService extends Service {
     request: PruneRequest,
     guests: readonly Guest[],
   ): Promise<Result<PrunePreview[], Failure>> {
+    const {onSkipped} = request.places
     const plans: PrunePreview[] = []
     for (const place of places) {
       const planned = await this.planOne(place, request, guests)
-      if (planned.isErr()) return err(planned.error)
-      plans.push(...planned.value)
+      if (planned.isOk()) plans.push(...planned.value)
+      else if (onSkipped === undefined || !wasSkipped(planned.error)) return err(planned.error)
+      else await onSkipped(skippedBackups({node: place.nodes[0] ?? '', storage: place.storage}).message)
     }
 
     return ok(plans.sort((a, b) => a.vmid - b.vmid))
@@ -145,15 +148,16 @@ export class BackupPruneService extends Service {
     const keep = formatRetention(rules.value)
     // Some releases refuse to preview a policy that keeps everything.
     if (keepsAll(rules.value)) return ok([])
+    const {isNamed} = request.places
     const owners = request.owners ?? [undefined]
     const entries: PruneEntry[] = []
     for (const owner of owners) {
-      const decided = await this.backups.prunePlan(node, storage, {keep, ...owner})
+      const decided = await this.backups.prunePlan(node, storage, {keep, ...owner}, {isNamed})
       if (decided.isErr()) return err(decided.error)
       entries.push(...decided.value)
     }
 
-    const listed = await this.backups.list(node, storage)
+    const listed = await this.backups.list(node, storage, undefined, {isNamed})
     if (listed.isErr()) return err(listed.error)
     const checkFutureDates = request.trustServer ? undefined : this.checkFutureDates(storage, entries)
     const refusal = unprotectedUpload(listed.value, entries) ?? checkFutureDates

@@ -21,6 +21,7 @@ import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** How many times a backup follows a migrating guest to another node. */
 const MAX_MOVES = 4
@@ -204,7 +205,7 @@ export class BackupRunService extends Service {
       const storage = request.storage ?? (await this.pve.service(BackupStorages).nodeDefault(node))
       const state = yield* this.#storages.require({node, storage, content: 'backup'})
       if (state.freeBytes === 0 && state.type !== 'pbs') return err(full(storage, node))
-      const backups = yield* this.#backups.list(node, storage, guest.vmid)
+      const backups = yield* this.#backups.list(node, storage, guest.vmid, NAMED)
       // Read the tasks last, so that any task missing from this list was started at the same time as ours.
       const tasks = yield* this.taskList.list(node, {type: 'vzdump', limit: 200})
       const active = tasks.filter(({state: now}) => now === 'running')

@@ -14,6 +14,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** Options of a backup. */
 export interface BackupRequest extends Omit<VzdumpOptions, 'storage' | 'vmid'> {
@@ -72,7 +73,7 @@ export class BackupSubmission extends Service {
     if (rules.isErr()) return true
     const limit = KEEP_RULES.reduce((sum, rule) => sum + (rules.value[rule] ?? 0), 0)
     if (limit === 0) return false
-    const listed = await this.backups.list(node, storage, vmid)
+    const listed = await this.backups.list(node, storage, vmid, NAMED)
     return listed.isErr() || listed.value.filter((backup) => !backup.protected).length >= limit
   }
 

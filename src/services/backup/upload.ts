@@ -19,7 +19,8 @@ import {shellOver, type NodePipe} from '../node/node-shell.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {insufficientSpace, StorageCheck} from '../storage/check.js'
 import {measureArchive, readFrom, writeArchive, type NodeArchive} from './archives.js'
-import {BackupInventoryService} from './find.js'
+import {BackupInventoryService, skippedBackups} from './find.js'
+import {isSpared} from '../../domain/cluster/stalled.js'
 
 interface UploadRequest {
   /** The file name, which tells Proxmox VE the guest type, the time and the compression. */
@@ -65,8 +66,9 @@ export function planBackupUpload(
     }
 
     if (sizeBytes === 0) return fail('usage', `${name} is empty`, {hint: 'Download it again'})
-    const usable = yield* usableStorages(pve, request)
-    const {backups} = yield* pve.service(BackupInventoryService).list({storages: usable.map(({storage}) => storage)})
+    const {skipped, usable} = yield* usableStorages(pve, request)
+    const places = {storages: usable.map(({storage}) => storage), isNamed: request.storage !== undefined}
+    const {backups} = yield* pve.service(BackupInventoryService).list(places)
     const copies = backups.filter((backup) => nameOf(backup.volume) === name)
     // The first upload takes up space, so a repeat could otherwise choose another storage.
     const target = usable.find((entry) => copies.some((copy) => isOn(copy, entry))) ?? usable[0]!
@@ -85,6 +87,7 @@ export function planBackupUpload(
     const warnings = isUnmarked
       ? [`${volume} exists without the mark of an upload, so it counts as a backup of the guest with that VMID`]
       : []
+    for (const {message} of skipped) warnings.push(message)
     const isAmbiguous = copies.some((copy) => copy.volume === volume && !isOn(copy, target))
     const backupWords = isAmbiguous ? [volume, '--backup-node', node] : [volume]
     const next = `homelab proxmox backup restore ${shellLine(backupWords)} --keep-identity`
@@ -102,11 +105,14 @@ function isOn(backup: Backup, {node, storage}: NodeStorage): boolean {
 }
 
 /** Returns at least one storage that can take the upload, with the most free space first. */
-function usableStorages(pve: Pve, request: UploadRequest): ResultAsync<NodeStorage[], Failure> {
+function usableStorages(
+  pve: Pve,
+  request: UploadRequest,
+): ResultAsync<{usable: NodeStorage[]; skipped: Failure[]}, Failure> {
   return safeTry(async function* () {
     const inventory = pve.repository(Inventory)
-    const {storages} = yield* inventory.resources(undefined, request.storage === undefined ? 'all' : [request.storage])
-    const named = storages.filter(
+    const resources = yield* inventory.resources(undefined, request.storage === undefined ? 'all' : [request.storage])
+    const named = resources.storages.filter(
       ({node, storage}) => node === (request.node ?? node) && storage === (request.storage ?? storage),
     )
     if (named.length === 0) {
@@ -137,8 +143,11 @@ function usableStorages(pve: Pve, request: UploadRequest): ResultAsync<NodeStora
     const granted = reachable.filter(({storage}) => hasPrivilege(permissions, `/storage/${storage}`, PRIVILEGE))
     if (granted.length === 0)
       return fail('permission', `the upload needs ${PRIVILEGE} on storage ${namesOf(reachable)}`)
+    const usable = granted.filter((entry) => request.storage !== undefined || !isSpared(resources, entry))
+    const skipped = granted.filter((entry) => !usable.includes(entry)).map(skippedBackups)
+    if (usable.length === 0) return err({...skipped[0]!, hint: 'To upload to it anyway, name it with --storage'})
     const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
-    return ok(granted.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node)))
+    return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node))})
   })
 }
 

@@ -14,6 +14,7 @@ import {BackupWatch, type EndedBackup} from './watch.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** How many times to list the storage, because a new volume can appear after its task has ended. */
 const VOLUME_POLLS = 3
@@ -150,7 +151,7 @@ export class BackupVerification extends Service {
     const {backups, cluster} = this
     const at = (node: string) =>
       backups
-        .list(node, storage, guest.vmid)
+        .list(node, storage, guest.vmid, NAMED)
         .map((rows) => rows.filter(({uploaded}) => !uploaded).map((row) => backupFrom(row, {node, shared, storage})))
     const listed = await at(guest.node)
     if (listed.isOk() || !shared) return listed

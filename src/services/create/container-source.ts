@@ -15,11 +15,11 @@ import {TemplateRepository} from '../../repositories/node/appliances.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
-import type {VolumeFile} from '../../domain/file/file.js'
 import {VolumeFileService} from '../file/files.js'
 import {FileTransfers} from '../file/arrival.js'
 import {VolumeFinder} from '../file/find.js'
 import {storagesForContent, requireOci} from '../file/place.js'
+import {wasSkipped} from '../../domain/cluster/stalled.js'
 
 const SEE_TEMPLATES =
   'To list the templates on your storages: homelab proxmox template files; to list downloadable templates: homelab proxmox template available'
@@ -126,15 +126,9 @@ export class ContainerSourceService extends Service {
     options: FetchOptions,
   ): Promise<Result<FoundSource, Failure>> {
     const nodes = candidateNodes(resources, node)
-    const isFound = (files: readonly VolumeFile[]) =>
-      findAppliancesByNode(
-        files.map(({name}) => ({file: name})),
-        source.name,
-        nodes,
-      ).isOk()
-    const listed = await this.listed(resources, node, isFound)
+    const listed = await this.listed(resources, node)
     if (listed.isErr()) return err(listed.error)
-    const found = findAppliancesByNode(listed.value, source.name, nodes)
+    const found = findAppliancesByNode(listed.value.templates, source.name, nodes)
     if (found.isOk()) return ok({source, volumeOn: (at) => found.value.get(at)?.find(({on}) => on(at))?.volume})
     if (found.error.kind !== 'not-found') return err(found.error)
 
@@ -155,7 +149,7 @@ export class ContainerSourceService extends Service {
       message: `${found.error.message}${node === undefined ? '' : ` on ${node}`}`,
       hint: `${found.error.hint === undefined ? '' : `${found.error.hint} `}${SEE_TEMPLATES}`,
     }
-    return this.offered(source, resources, node, options, missing)
+    return this.offered(source, resources, node, options, listed.value.skipped ?? missing)
   }
 
   /** Searches the catalog for a template that no storage has. */
@@ -215,7 +209,7 @@ export class ContainerSourceService extends Service {
       .andThen(() => this.templates.ociTags(requested, repository))
       .andThen((tags) => requireTag(reference, tags))
       .andThen((tag) =>
-        this.listed(resources, node).map((listed): FoundSource => {
+        this.listed(resources, node).map(({templates: listed}): FoundSource => {
           const file = ociFileName({repository, tag})
           return {
             source,
@@ -227,17 +221,14 @@ export class ContainerSourceService extends Service {
   }
 
   /** Template files on all storages, with the nodes that can use them. */
-  private listed(
-    resources: ClusterResources,
-    node: string | undefined,
-    isFound?: (files: readonly VolumeFile[]) => boolean,
-  ) {
-    return new ResultAsync(this.files.listIn('vztmpl', resources, {node}, isFound)).map(({files}) =>
-      files.map(({name, nodes, storage, volume}) => {
+  private listed(resources: ClusterResources, node: string | undefined) {
+    return new ResultAsync(this.files.listIn('vztmpl', resources, {node})).map(({files, unread}) => ({
+      skipped: unread.find(wasSkipped),
+      templates: files.map(({name, nodes, storage, volume}) => {
         const suitable = storagesForContent('vztmpl', resources, {node, storage}).map((place) => place.node)
         return {file: name, volume, on: (at: string) => nodes.includes(at) && suitable.includes(at)}
       }),
-    )
+    }))
   }
 }
 

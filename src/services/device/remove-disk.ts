@@ -27,6 +27,7 @@ import {StorageCheck} from '../storage/check.js'
 import {DiskGuards} from './disks.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** Detaches disks, deletes them, and reassigns them to other guests. */
 export class DiskReleaseService extends Service {
@@ -161,7 +162,7 @@ export class DiskReleaseService extends Service {
     const facts = {volume, ...(kept !== undefined && {keptAs: kept.key})}
     if (storage === undefined) return okAsync({...facts, destroyed: false})
     return this.storages
-      .volumesOf(guest.node, storage, guest.vmid)
+      .volumesOf(guest.node, storage, guest.vmid, NAMED)
       .map((volumes): DeviceFacts => ({...facts, destroyed: volumes.every((entry) => entry.volume !== volume)}))
       .orElse(() => okAsync(facts))
   }

@@ -13,6 +13,7 @@ import {insufficientSpace} from '../storage/check.js'
 import {TaskService} from '../task/tasks.js'
 import {fileFrom} from './files.js'
 import type {FilePlace, FilePlaces} from './place.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** A file that is being copied to a storage. */
 export interface FileTransfer {
@@ -62,7 +63,7 @@ export class FileTransfers extends Service {
   findExisting({content, name, place}: FileTransfer): ResultAsync<Volume | undefined, Failure> {
     const volume = volumeId(content, place, name)
     return this.storages
-      .volumes(place.node, place.storage, {content})
+      .volumes(place.node, place.storage, {content}, NAMED)
       .map((volumes) => volumes.find((entry) => entry.volume === volume))
   }
 

@@ -31,6 +31,7 @@ import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operat
 import {VolumeUseService, type VolumeUse, type VolumeUser} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
+import {isSpared, NAMED} from '../../domain/cluster/stalled.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
@@ -157,7 +158,7 @@ export class VolumeFileService extends Service {
     const deleted = {volume, name, storage, nodes, changed: true} as const
     const isGone = () =>
       this.storages
-        .volumes(node, storage, {content})
+        .volumes(node, storage, {content}, NAMED)
         .map((volumes) => !volumes.some((entry) => entry.volume === volume))
     const sent = await retryIfLost(() => this.files.delete(node, storage, volume))
     if (sent.isErr()) {
@@ -185,29 +186,27 @@ export class VolumeFileService extends Service {
     content: FileContent,
     resources: ClusterResources,
     request: PlacementRequest,
-    isFound?: (files: readonly VolumeFile[]) => boolean,
   ): Promise<Result<FileList, Failure>> {
     const unknown = checkNodeAndStorage(resources, request)
     if (unknown !== undefined) return err(unknown)
-    // The shares of a stalled node may hang, so a search asks them only if no other storage has the file.
-    const safe = resources.storages.filter(({node, shared}) => !shared || resources.stalled?.includes(node) !== true)
-    if (isFound !== undefined && safe.length < resources.storages.length) {
-      const listed = await this.listIn(content, {...resources, storages: safe}, request)
-      if (listed.isOk() && isFound(listed.value.files)) return listed
-    }
-
-    const suitable = storagesForContent(content, resources, request)
+    // A share is listed through a node that is not stalled, if there is one.
+    const suitable = storagesForContent(content, resources, request).sort(
+      (a, b) => Number(isSpared(resources, a)) - Number(isSpared(resources, b)),
+    )
     const requested = suitable.filter(
       (nodeStorage) =>
         !nodeStorage.shared ||
         suitable.find(({shared, storage}) => shared && storage === nodeStorage.storage) === nodeStorage,
     )
+    const isNamed = request.storage !== undefined
     const {limit, storages} = this
     const done = await fanOut(
       requested,
       (nodeStorage) => `${nodeStorage.storage} on ${nodeStorage.node}`,
       (nodeStorage) =>
-        limit.run(nodeStorage.node, async () => storages.volumes(nodeStorage.node, nodeStorage.storage, {content})),
+        limit.run(nodeStorage.node, async () =>
+          storages.volumes(nodeStorage.node, nodeStorage.storage, {content}, {isNamed}),
+        ),
       {parallel: PARALLEL},
     )
     const unread = done.flatMap((result) => (result.ok ? [] : [result.error]))

@@ -7,6 +7,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 const PARALLEL = 4
 
@@ -40,7 +41,7 @@ export class VolumeFinder extends Service {
     const done = await fanOut(
       requested,
       (nodeStorage) => nodeStorage.node,
-      (nodeStorage) => this.storages.volumes(nodeStorage.node, storage),
+      (nodeStorage) => this.storages.volumes(nodeStorage.node, storage, {}, NAMED),
       {parallel: PARALLEL},
     )
     const seen: Volume[] = []

@@ -9,6 +9,7 @@ import {unknownStorage} from '../../domain/storage/choose.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {ReleaseGate} from '../access/release.js'
+import {isSpared} from '../../domain/cluster/stalled.js'
 
 export interface PlacementRequest {
   readonly node?: string | undefined
@@ -39,6 +40,7 @@ export function rankFileStorages(
   const freeBytes = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
   // One entry for each storage; for a shared storage, that of the nearest node.
   const [best, ...others] = storagesForContent(content, resources, request)
+    .filter((entry) => request.storage !== undefined || !isSpared(resources, entry))
     .sort((a, b) => distance(a) - distance(b) || naturalOrder(a.node, b.node))
     .filter((entry, index, all) => all.findIndex((other) => isSame(other, entry)) === index)
     .sort((a, b) => Number(b.shared) - Number(a.shared) || distance(a) - distance(b) || freeBytes(b) - freeBytes(a))

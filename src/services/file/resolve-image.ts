@@ -37,8 +37,7 @@ export class ImageResolver extends Service {
 
   /** Changes nothing. Fails with `not-found` for an unknown file name, and otherwise like `ImageReader`. */
   async resolve(image: UnresolvedImage, resources: ClusterResources): Promise<Result<ImageOnNode, Failure>> {
-    const isFound = (found: readonly VolumeFile[]) => image.kind === 'name' && findByName(image, found).isOk()
-    const listed = await this.pve.service(VolumeFileService).listIn(image.content, resources, {}, isFound)
+    const listed = await this.pve.service(VolumeFileService).listIn(image.content, resources, {})
     if (listed.isErr()) return err(listed.error)
     const {files, unread} = listed.value
     if (image.kind === 'name') return findByName(image, files).mapErr((failed) => unread[0] ?? failed)

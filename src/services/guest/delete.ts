@@ -29,6 +29,7 @@ import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {DeletionQueue} from './deletion-queue.js'
 import {SeedImages} from './seed-images.js'
+import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
 
 const BACKUP_POLL_MS = 1000
 
@@ -90,9 +91,10 @@ export class DeleteService extends Service {
         const facts: DeletionFacts = {isBackupRunning, guest, config, status, linkedClones, ...jobs}
         const refusal = refusalOf(facts, options)
         if (refusal !== undefined) return err(refusal)
-        const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : []
+        const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : ok([])
+        if (unreferenced.isErr()) return err(unreferenced.error)
         const seeds = await this.seeds.find(guest, config)
-        const volumes = [...disks, ...unreferenced, ...seeds.map((volume) => ({volume}))]
+        const volumes = [...disks, ...unreferenced.value, ...seeds.map((volume) => ({volume}))]
         const exclusive = await this.requireExclusive(guest, status, volumes)
         if (exclusive.isErr()) return err(exclusive.error)
         return ok(
@@ -231,7 +233,7 @@ export class DeleteService extends Service {
     const vmids = new Set<number>()
     const content = template.type === 'qemu' ? 'images' : 'rootdir'
     for (const storage of new Set(disks.map(({volume}) => volume.split(':')[0] ?? ''))) {
-      const volumes = await storages.volumes(template.node, storage, {content})
+      const volumes = await storages.volumes(template.node, storage, {content}, NAMED)
       const names = volumes.unwrapOr([]).map(({volume}) => volume)
       for (const disk of disks) for (const vmid of linkedCloneVmids(disk.volume, names)) vmids.add(vmid)
     }
@@ -251,25 +253,29 @@ export class DeleteService extends Service {
     )
   }
 
-  /** Disks with the guest's VMID on its node's storages that are not in its configuration. */
+  /**
+   * Disks with the guest's VMID on its node's storages that are not in its configuration. Fails if a storage was
+   * skipped, because its disks would be deleted unseen.
+   */
   async unreferenced(
     guest: Pick<Guest, 'node' | 'vmid'>,
     named: readonly DeletedVolume[] = [],
-  ): Promise<DeletedVolume[]> {
+  ): Promise<Result<DeletedVolume[], Failure>> {
     const {storages} = this
     const known = new Set(named.map(({volume}) => volume))
     const states = (await storages.list(guest.node, GUEST_CONTENT)).unwrapOr([])
     const found: DeletedVolume[] = []
     for (const {active, content, enabled, storage} of states) {
       if (!active || !enabled || !hasGuestVolumes(content)) continue
-      const volumes = (await storages.volumes(guest.node, storage, {vmid: guest.vmid})).unwrapOr([])
-      for (const {sizeBytes, volume} of volumes) {
+      const volumes = await storages.volumes(guest.node, storage, {vmid: guest.vmid})
+      if (volumes.isErr() && wasSkipped(volumes.error)) return err(volumes.error)
+      for (const {sizeBytes, volume} of volumes.unwrapOr([])) {
         if (ownerOf(volume) !== guest.vmid || known.has(volume)) continue
         found.push({volume, ...(sizeBytes !== undefined && {sizeBytes})})
       }
     }
 
-    return found
+    return ok(found)
   }
 
   private async send(guest: Guest, options: DeletionOptions, {signal}: WaitOptions): Promise<Result<string, Failure>> {

@@ -22,6 +22,7 @@ import {requirementsOf, type GuestCreateRequest, type NamedGuest} from '../creat
 import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {ImportSourceService} from './sources.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 export interface CheckedImport extends GuestCreateRequest, PlannedImport {}
 
@@ -130,7 +131,9 @@ export class VmImportMaker extends Service {
     ]
     for (const {minBytes, slot, storage = storages.usual} of planned) {
       const {volume} = readDisk('qemu', slot, String(config.value[slot] ?? 'none'))
-      const listed = await this.pve.repository(NodeStorageRepository).volumes(guest.node, storage, {vmid: guest.vmid})
+      const listed = await this.pve
+        .repository(NodeStorageRepository)
+        .volumes(guest.node, storage, {vmid: guest.vmid}, NAMED)
       if (listed.isErr()) return err(listed.error)
       const found = listed.value.find((candidate) => candidate.volume === volume)
       const sizeBytes = found?.sizeBytes ?? minBytes

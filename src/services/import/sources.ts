@@ -32,16 +32,16 @@ export class ImportSourceService extends Service {
    * @param node only those that this node can read
    * @returns `not-supported` before Proxmox VE 8.2; `not-found` or `node-offline` for the node
    */
-  list(node: string | undefined): ResultAsync<SourceList, Failure> {
+  list(node: string | undefined, wanted?: string): ResultAsync<SourceList, Failure> {
     return this.releases
       .require('importing a VM', IMPORT_SINCE.esxi, 'Upgrade Proxmox VE, or run "qm importovf" on a node')
       .andThen(() => this.cluster.resources(undefined, 'all'))
-      .andThen((resources) => new ResultAsync(this.listIn(resources, node)))
+      .andThen((resources) => new ResultAsync(this.listIn(resources, node, wanted)))
   }
 
   /** Finds a source by name or volume ID; see `chooseSource`. A source on an unreadable storage cannot be found. */
   find(wanted: string | undefined, node: string | undefined): ResultAsync<ImportSource, Failure> {
-    return this.list(node).andThen(({sources, unread: [unread]}) =>
+    return this.list(node, wanted).andThen(({sources, unread: [unread]}) =>
       chooseSource(sources, wanted).mapErr((failed) =>
         unread === undefined || failed.kind === 'ambiguous-name'
           ? failed
@@ -67,7 +67,11 @@ export class ImportSourceService extends Service {
     return [...new Set(lists.flat())].sort(naturalOrder)
   }
 
-  private async listIn(resources: ClusterResources, node: string | undefined): Promise<Result<SourceList, Failure>> {
+  private async listIn(
+    resources: ClusterResources,
+    node: string | undefined,
+    wanted?: string,
+  ): Promise<Result<SourceList, Failure>> {
     const unknown = checkNodeAndStorage(resources, {node})
     if (unknown !== undefined) return err(unknown)
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((member) => member.node))
@@ -82,7 +86,7 @@ export class ImportSourceService extends Service {
     const listed = await fanOut(
       [...locations.values()],
       ([first]) => first?.storage ?? '',
-      async (location) => this.listLocation(location),
+      async (location) => this.listLocation(location, wanted),
       {parallel: PARALLEL},
     )
     const sources = listed.flatMap((result) => (result.ok ? result.value : []))
@@ -93,11 +97,17 @@ export class ImportSourceService extends Service {
   }
 
   /** @param location one storage, on all nodes that see the same content */
-  private async listLocation(location: readonly NodeStorage[]): Promise<Result<ImportSource[], Failure>> {
+  private async listLocation(
+    location: readonly NodeStorage[],
+    wanted?: string,
+  ): Promise<Result<ImportSource[], Failure>> {
     const storage = location[0]?.storage ?? ''
     const nodes = location.flatMap(({available, node}) => (available ? [node] : [])).sort(naturalOrder)
+    const isNamed = wanted?.startsWith(`${storage}:`)
     if (nodes[0] !== undefined)
-      return this.sources.list(nodes[0], storage).map((sources) => sources.map((source) => ({...source, nodes})))
+      return this.sources
+        .list(nodes[0], storage, {isNamed})
+        .map((sources) => sources.map((source) => ({...source, nodes})))
     return fail('refused', `storage "${storage}" is not active`, {
       hint: `For the reason: homelab proxmox storage show ${shellWord(storage)}`,
       details: {reason: 'storage-inactive', storage},

@@ -5,6 +5,8 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import {narrowestContent} from '../../domain/storage/content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {mayHang} from '../../domain/cluster/stalled.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
 
 /**
  * Reads missing data directly from the nodes: the usage of a node whose `pvestatd` may be hanging, and new storages that
@@ -36,5 +38,7 @@ export async function readFromNodes(
     const {active, enabled, freeBytes: _, ...figures} = state
     return {...figures, node, available: active && enabled}
   }
-  return {...resources, nodes, stalled, storages: await Promise.all(resources.storages.map(readStorage))}
+  const definitions = stalled.length === 0 ? [] : await new StorageRepository(connection).list().unwrapOr([])
+  const shares = definitions.filter(mayHang).map(({storage}) => storage)
+  return {...resources, nodes, stalled, shares, storages: await Promise.all(resources.storages.map(readStorage))}
 }

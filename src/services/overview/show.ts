@@ -21,7 +21,7 @@ import {loginUser} from '../../domain/template/login-user.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
-import {BackupInventoryService} from '../backup/find.js'
+import {BackupInventoryService, skippedBackups} from '../backup/find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {within} from '../operation/within.js'
@@ -90,12 +90,13 @@ export class ShowGuestService extends Service {
       this.addresses(guest, cardsOf(guest.type, config)),
       ifQuick(this.pve.repository(ConfigRepository).settings(guest)),
       ifQuick(this.pve.repository(SnapshotRepository).list(guest)),
-      ifQuick(this.pve.service(BackupInventoryService).listWithHidden({isCheck: true}, [guest])),
+      ifQuick(this.pve.service(BackupInventoryService).listWithHidden({}, [guest])),
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
     const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
     const hasBackups = inventory && inventory.backups.length > 0
     // Proxmox VE silently omits the storages that the login may not see.
+    const skipped = inventory?.unseen.find(({isSkipped}) => isSkipped)
     const isComplete = inventory?.unseen.length === 0 && hasPrivilege(permissions, '/storage', 'Datastore.Audit')
     const user = loginUser(guest.type, config, images)
     return defined({
@@ -106,7 +107,7 @@ export class ShowGuestService extends Service {
       nics: settings && nicsOf(guest.type, settings),
       snapshots: snapshotSet?.snapshots,
       hasBackups: hasBackups || isComplete ? hasBackups : undefined,
-      backupsSkipped: inventory?.unseen.find(({isSkipped}) => isSkipped)?.reason,
+      backupsSkipped: skipped && skippedBackups(skipped).message,
       lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
     })
   }

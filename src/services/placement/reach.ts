@@ -12,6 +12,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import {AccessRepository} from '../../repositories/access/access.js'
 import {insufficientSpace, overcommitWarning, StorageCheck} from '../storage/check.js'
 import {Service} from '../service.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** Requirements of a new guest, apart from memory. */
 export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'snippets'> {
@@ -161,7 +162,7 @@ export class ReachCheck extends Service {
   private async lackOfSnippet(node: string, volume: string): Promise<string | undefined> {
     const storage = storageOf(volume)
     if (storage === undefined) return undefined
-    const listed = await this.storages.volumes(node, storage, {content: 'snippets'})
+    const listed = await this.storages.volumes(node, storage, {content: 'snippets'}, NAMED)
     if (listed.isErr())
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
     if (listed.value.some((entry) => entry.volume === volume)) return undefined

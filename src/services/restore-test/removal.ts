@@ -58,7 +58,7 @@ export class TestGuestRemoval extends Service {
       if (creations[0]?.upid !== upid || creations.some(({state}) => state === 'running')) return ok(false)
 
       // A restore that was killed leaves its disks. Without Datastore.Allocate, they can only be deleted all at once.
-      const disks = await pve.service(DeleteService).unreferenced(guest)
+      const disks = yield* await pve.service(DeleteService).unreferenced(guest)
       const log = disks.length === 0 ? [] : yield* pve.service(TaskService).log(upid)
       const isOwn = (volume: string) => log.includes(`new volume ID is '${volume}'`)
       yield* destroy(disks.length > 0 && disks.every(({volume}) => isOwn(volume)))

@@ -12,6 +12,7 @@ import {NodeStorageRepository, type StorageState, type Volume} from '../../repos
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
 import {allowsContent, isUnlisted} from '../../domain/storage/content.js'
+import {NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
 
 /** The requirements that a new volume has of a storage. */
 export interface SpaceNeed {
@@ -88,7 +89,7 @@ export class StorageCheck extends Service {
     }
 
     return this.require({node, storage}).andThen(({content}) =>
-      this.storages.volumes(node, storage).andThen((volumes) => {
+      this.storages.volumes(node, storage, {}, NAMED).andThen((volumes) => {
         const found = volumes.find((entry) => entry.volume === volume)
         if (found !== undefined) return ok(found)
         if (!isUnlisted(content, volume)) return err(unknownVolume(node, volume, volumes))
@@ -101,8 +102,8 @@ export class StorageCheck extends Service {
   }
 
   /** The volumes of a guest on a storage. */
-  volumesOf(node: string, storage: string, vmid: number): ResultAsync<Volume[], Failure> {
-    return this.storages.volumes(node, storage, {vmid})
+  volumesOf(node: string, storage: string, vmid: number, access?: StorageAccess): ResultAsync<Volume[], Failure> {
+    return this.storages.volumes(node, storage, {vmid}, access)
   }
 
   private missing({content, node, storage}: SpaceNeed, states: readonly StorageState[]): ResultAsync<never, Failure> {

@@ -14,7 +14,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 import {narrowestContent} from '../../domain/storage/content.js'
-import {asReported} from '../../domain/cluster/stalled.js'
+import {asReported, NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
 
 /** `partly`: available on some of its nodes. `unknown`: available on none, or its nodes are offline. */
 type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
@@ -156,7 +156,7 @@ export class StorageService extends Service {
             details: {storage: name},
           })
         if (places.length === 0) return errAsync(noNodeToList(definition, resources, filter.node))
-        return ResultAsync.fromSafePromise(this.volumesAt(places, filter, bounds)).andThen((done) => {
+        return ResultAsync.fromSafePromise(this.volumesAt(places, filter, bounds, NAMED)).andThen((done) => {
           const failed = done.flatMap((result) => (result.ok ? [] : [result.error]))
           if (failed.length === done.length && failed[0] !== undefined) return errAsync(failed[0])
           const volumes = done.flatMap((result, index) =>
@@ -172,14 +172,12 @@ export class StorageService extends Service {
     places: readonly StoragePlace[],
     {content, vmid}: ContentFilter,
     {parallel, signal}: Bounds,
+    access?: StorageAccess,
   ): Promise<TargetResult<Volume[]>[]> {
     return fanOut(
       places,
       ({node, storage}) => `${storage} on ${node}`,
-      ({node, storage}) =>
-        this.nodeStorages.volumes(node, storage, {
-          ...defined({content, vmid}),
-        }),
+      ({node, storage}) => this.nodeStorages.volumes(node, storage, defined({content, vmid}), access),
       {parallel, signal},
     )
   }
@@ -201,7 +199,8 @@ export class StorageService extends Service {
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined || !state.enabled) return okAsync<StorageOnNode, Failure>({node, state: 'disabled'})
       const {active, freeBytes, isAssumed, totalBytes, usedBytes} = state
-      if (isAssumed) return nodeStorages.volumes(node, storage).map((): StorageOnNode => ({node, state: 'active'}))
+      if (isAssumed)
+        return nodeStorages.volumes(node, storage, {}, NAMED).map((): StorageOnNode => ({node, state: 'active'}))
       // An inactive storage only reports zeros.
       if (!active) return this.whyInactive(storage, node)
       return okAsync<StorageOnNode, Failure>({
@@ -218,7 +217,7 @@ export class StorageService extends Service {
    */
   private whyInactive(storage: string, node: string): ResultAsync<StorageOnNode, Failure> {
     return this.nodeStorages
-      .volumes(node, storage)
+      .volumes(node, storage, {}, NAMED)
       .map((): StorageOnNode => ({node, state: 'inactive'}))
       .orElse((why) => okAsync<StorageOnNode, Failure>({node, state: 'inactive', error: why.message}))
   }

@@ -11,6 +11,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 import {Service} from '../service.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 interface VolumeSum {
   readonly count: number
@@ -72,7 +73,7 @@ export class StorageUsageService extends Service {
     return ResultAsync.combine([this.definitions.list(), this.cluster.resources()] as const).andThen(
       ([all, resources]) =>
         (names.length === 0 ? ok(all) : Result.combine(names.map((name) => definitionOf(name, all)))).asyncMap(
-          (definitions) => this.report(definitions, resources, bounds),
+          (definitions) => this.report(definitions, resources, bounds, {isNamed: names.length > 0}),
         ),
     )
   }
@@ -81,9 +82,10 @@ export class StorageUsageService extends Service {
     definitions: readonly StorageDefinition[],
     resources: ClusterResources,
     bounds: Bounds,
+    access: StorageAccess,
   ): Promise<UsageReport> {
     const places = listableStorages(definitions, resources)
-    const [states, listed] = await Promise.all([this.statesOf(places, bounds), this.listed(places, bounds)])
+    const [states, listed] = await Promise.all([this.statesOf(places, bounds), this.listed(places, bounds, access)])
     return {
       storages: listed
         .map((nodeStorage) => usageOf(nodeStorage, definitions, states.get(nodeStorage.node)))
@@ -109,13 +111,17 @@ export class StorageUsageService extends Service {
     return new Map(done.map((result) => [result.target, result.ok ? result.value : []]))
   }
 
-  private async listed(places: readonly StoragePlace[], {parallel, signal}: Bounds): Promise<Listed[]> {
+  private async listed(
+    places: readonly StoragePlace[],
+    {parallel, signal}: Bounds,
+    access: StorageAccess,
+  ): Promise<Listed[]> {
     const done = await fanOut(
       places,
       ({node, storage}) => `${storage} on ${node}`,
       (place) =>
         this.nodeStorages
-          .volumes(place.node, place.storage)
+          .volumes(place.node, place.storage, {}, access)
           .map((volumes): Listed => ({...place, volumes}))
           .orElse((error) => okAsync<Listed, Failure>({...place, volumes: undefined, error})),
       {parallel, signal},

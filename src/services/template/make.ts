@@ -33,6 +33,7 @@ import {NameClaim} from '../create/name-claim.js'
 import {previewOf} from '../create/report.js'
 import {firstBootOf, shutDownTemplate, type TemplateBoot} from './boot.js'
 import {removeAbandonedBuilds, type Builder} from './unfinished-builds.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -239,7 +240,7 @@ export class TemplateMaker extends Service {
       }
 
       const storage = storageOf(source.volume) ?? ''
-      const deleted = await storages.volumes(node, storage, {content: 'import'}).andThen((volumes) => {
+      const deleted = await storages.volumes(node, storage, {content: 'import'}, NAMED).andThen((volumes) => {
         const file = volumes.find(({volume}) => volume === source.volume)
         // A file on shared storage may already have been deleted through another node.
         return file === undefined
@@ -276,7 +277,7 @@ export class TemplateMaker extends Service {
     const config: Config = read.value
     const disk = bootDisk(config)
     const volume = disk === undefined ? undefined : parsePropertyString(String(config[disk])).get('')
-    const listed = await storages.volumes(vm.node, storage, {vmid: vm.vmid})
+    const listed = await storages.volumes(vm.node, storage, {vmid: vm.vmid}, NAMED)
     if (listed.isErr()) return err(listed.error)
     const wrong = [
       ...(String(config['template'] ?? '0') === '1' ? [] : ['it is not a template']),

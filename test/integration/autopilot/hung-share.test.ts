@@ -21,6 +21,7 @@ import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {pveFor} from '../../helpers/proxmox/cluster.js'
+import {EXIT_CODES} from '../../../src/domain/failure.js'
 
 const CAUSE = 'does not report its status, probably because a network share hangs'
 const NAMES = ['dns', 'wiki', 'mail', 'photos']
@@ -143,6 +144,7 @@ describe('a node whose backup share hangs', function () {
       'vm disk add web local-lvm:1G',
       'vm migrate web --to pve2',
       'backup run dns --storage local',
+      'backup run dns',
       'backup list --storage local',
       'storage show local',
       'cluster status',
@@ -152,6 +154,7 @@ describe('a node whose backup share hangs', function () {
     }
 
     expect(JSON.parse((await run('proxmox lxc show wiki --json')).stdout)).not.to.have.property('hasBackups')
+    expect((await run('proxmox lxc show wiki -o table')).stdout).to.include('unknown: skipped storage nas')
     const rows: {node: string; status: string}[] = JSON.parse(
       (await run('proxmox storage list --by-node --json')).stdout,
     )
@@ -161,6 +164,67 @@ describe('a node whose backup share hangs', function () {
       'unknown',
     ])
     expect(blockedWorkers()).to.equal(0)
+  })
+
+  it('never takes the skipped share for empty', async () => {
+    const {volume} = (await run('proxmox backup run dns --storage local --json')).json()
+    await run('proxmox backup run wiki --storage nas')
+    await hang()
+    for (const [line, expected] of [
+      ['backup list dns', 0],
+      ['backup show dns', 0],
+      ['backup restore dns --as copy --dry-run', 0],
+      ['backup list wiki', EXIT_CODES.partial],
+      ['backup prune wiki --keep-last 1 --yes', EXIT_CODES.partial],
+      ['backup restore dns --in-place --stop --yes', EXIT_CODES.unreachable],
+      ['backup delete dns@oldest --yes', EXIT_CODES.unreachable],
+      ['backup delete wiki@latest --if-exists --yes', EXIT_CODES.unreachable],
+      ['iso delete gone.iso --if-exists --yes', EXIT_CODES.unreachable],
+      ['lxc delete wiki --force --unreferenced-disks --yes', EXIT_CODES.unreachable],
+    ] as const) {
+      const {exitCode, stderr} = await run(`proxmox ${line} -o table`)
+      expect(exitCode, `${line}: ${stderr}`).to.equal(expected)
+      expect(stderr, line)
+        .to.match(/skipped storage nas.*homelab proxmox .* nas/)
+        .and.not.include('no backups found')
+    }
+
+    const restored = await run(`proxmox backup restore ${volume} --in-place --stop --yes`)
+    expect([restored.exitCode, blockedWorkers()], restored.stderr).to.deep.equal([0, 0])
+  })
+
+  it('uses a working share of a stalled node if a flag, a volume ID or the schedule names it', async () => {
+    for (const node of ['pve1', 'pve2']) await lab.cluster.simulator.faults.add({kind: 'pvestatd-hang', node})
+    await lab.cluster.simulator.advance(600)
+    const {volume} = (await run('proxmox backup run dns --storage nas --json')).json()
+    for (const line of [
+      'proxmox backup list dns --storage nas',
+      'proxmox backup prune dns --storage nas --keep-last 1 --yes',
+      `proxmox backup restore ${volume} --in-place --stop --yes`,
+      `proxmox backup delete ${volume} --yes`,
+      'proxmox iso list --storage nas',
+      'proxmox storage content nas',
+      'proxmox storage usage nas',
+      'autopilot backup run wiki',
+      'autopilot restore wiki --in-place --yes',
+    ]) {
+      const {exitCode, stderr} = await runCommand(line.split(' '), {configDir: lab.laptop.path})
+      expect(exitCode, `${line}: ${stderr}`).to.equal(0)
+      expect(stderr, line).not.to.include('skipped')
+    }
+  })
+
+  it('loses only the first listing to an NFS server without nfsd, and stays online', async () => {
+    const list = () => run('proxmox api get /nodes/pve1/storage/nas/content')
+    await lab.cluster.simulator.faults.add({kind: 'nfsd-down', storage: 'nas'})
+    await lab.cluster.simulator.advance(600)
+    expect((await list()).stderr).to.include('596')
+    for (const _ of [1, 2, 3]) expect((await list()).stderr).to.include('does not exist or is unreachable')
+    expect((await run('proxmox api get /nodes')).stdout)
+      .to.include('online')
+      .and.not.include('unknown')
+    await lab.cluster.simulator.faults.clear()
+    expect((await list()).exitCode).to.equal(0)
   })
 
   it('loses one API worker to listings in the minutes before the node becomes unknown', async () => {

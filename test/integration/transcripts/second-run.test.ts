@@ -7,6 +7,7 @@ import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 import {OTHER_CLUSTERS} from '../../helpers/cli/transcript-tests.js'
 import {playScene, readScenes, setStage, type Scene} from '../../helpers/cli/transcript.js'
+import {isReadOnly} from '../../helpers/cli/read-only.js'
 
 /** Command lines that are not repeated, with the reason. If a pattern needs an argument, the command's other lines count. */
 const EXCEPTIONS: readonly (readonly [line: RegExp, reason: string])[] = [
@@ -26,26 +27,10 @@ const EXCEPTIONS: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^realm sync/, 'reads the directory again'],
 ]
 
-/** The commands that do not change the cluster. Any other command needs a line in the transcripts. */
-const READ_ONLY = [
-  /(^| )(console|diff|ip|list|log|show|stats|status|wait)$/,
-  /^(export|history|inventory|job next|placement explain|ssh-config|task why)$/,
-  /^api (get|paths)$/,
-  /^backup (audit|config|files)$/,
-  /^cluster (options|resources)$/,
-  /^lxc (file pull|resume|suspend)$/,
-  /^node (certificates|services|subscription|syslog|time|updates)$/,
-  /^storage (add|content|usage)$/,
-  /^template (available|catalog|files)$/,
-  /^vm (cloudinit dump|file pull|screenshot)$/,
-  /^vm agent (fsinfo|hostname|info|osinfo|ping|time|timezone|users|vcpus)$/,
-]
-
 /** The simulator's collections that hold only logs, counters and the messages of the HA daemons. */
 const LOGS = new Set(['clusterLog', 'haLrm', 'haManager', 'haQueue', 'meta', 'taskLogs', 'tasks'])
 
 const isException = (line: string): boolean => EXCEPTIONS.some(([pattern]) => pattern.test(line))
-const isReadOnly = (command: string): boolean => READ_ONLY.some((pattern) => pattern.test(command))
 
 /** A `$` line of a transcript. */
 interface Line {

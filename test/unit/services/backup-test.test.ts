@@ -76,7 +76,7 @@ describe('the steps of a backup test', () => {
       pve.stub(Inventory).isFree.returns(okAsync(false))
       pve.stub(GuestRepository).config.returns(okAsync(config))
       const deletion = pve.stub(DeleteService).plan.returns(okAsync({apply: () => okAsync({})} as never))
-      pve.stub(DeleteService).unreferenced.resolves([])
+      pve.stub(DeleteService).unreferenced.resolves(ok([]))
       await new TestCleanupService(pve).remove(claim, {deadline: 0})
       expect(deletion.called, JSON.stringify([config, tasks])).to.equal(isDeleted)
     }
@@ -107,7 +107,7 @@ describe('the steps of a backup test', () => {
       pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
       pve.stub(TaskService).log.returns(okAsync([`new volume ID is '${own.volume}'`]))
       const {plan, unreferenced} = pve.stub(DeleteService)
-      unreferenced.resolves(disks)
+      unreferenced.resolves(ok(disks))
       plan.returns(okAsync({apply: () => okAsync({})} as never))
       await new TestGuestRemoval(pve).deleteRemains({type: 'qemu', vmid: 900_000, node: 'a'}, 'ours', {deadline: 0})
       expect(plan.firstCall.args[1].unreferencedDisks).to.equal(disks.length === 1)
@@ -118,7 +118,7 @@ describe('the steps of a backup test', () => {
     const pve = new StubPve()
     const {checkNewVmid} = pve.stub(Inventory)
     checkNewVmid.callsFake((vmid) => (vmid === 901 ? errAsync(failure('vmid-conflict', 'exists')) : okAsync()))
-    pve.stub(DeleteService).unreferenced.callsFake(async ({vmid}) => (vmid === 902 ? [{volume: 'nas:disk'}] : []))
+    pve.stub(DeleteService).unreferenced.callsFake(async ({vmid}) => ok(vmid === 902 ? [{volume: 'nas:disk'}] : []))
     const reserve = () => new TestVmidService(pve).reserve({first: 900, last: 999}, 'a', new Set([900]))
     expect(await reserve()).to.deep.equal(ok(903))
 

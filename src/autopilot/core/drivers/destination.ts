@@ -3,6 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {isWithin} from '../programs/paths.js'
 import type {Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from '../state/catalog-records.js'
+import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 
 /**
  * Stores the backups of one service at one destination. Implementations only report what is stored; callers decide
@@ -90,7 +91,7 @@ interface DeletionProbe {
 
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
 
-export interface ListOptions {
+export interface ListOptions extends StorageAccess {
   /**
    * The backups that are already recorded for this service and destination. If the service's guest was deleted, these
    * records show under which storage and VMID to look for its backups.

@@ -35,7 +35,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
     distance: 1,
     describe: (batch) => describe(context(batch)).mapErr((failed) => explainRemovedStorage(context(batch), failed)),
     list: (options) =>
-      listBackups(context(options.batch), options).mapErr((failed) =>
+      listBackups({...context(options.batch), isNamed: options.isNamed}, options).mapErr((failed) =>
         explainRemovedStorage(context(options.batch), failed),
       ),
     listOtherStorages: ({batch, known}) => listOtherStorages(context(batch), known),

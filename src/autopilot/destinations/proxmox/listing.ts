@@ -100,7 +100,7 @@ export function listOtherStorages(
       destinations.add(await storageOf({...context, ...copy}, guest).unwrapOr(undefined))
     const isOther = (place: {readonly storage: string}): boolean => !destinations.has(place.storage)
 
-    const {backups, unseen} = yield* reads.guestBackups(undefined, {vmid, type})
+    const {backups, unseen} = yield* reads.guestBackups(undefined, {vmid, type}, context)
     const volumes = guestVolumes(context, backups, known)
     const others = volumes.filter(isOther)
     const {foreign, own} = await ownershipOnOtherStorages(context, guest, {volumes, others}, known)
@@ -215,10 +215,10 @@ function listVmid(
   const {reads, service} = context
   const [type] = guestSelector(service)
   return safeTry(async function* () {
-    const visible = yield* reads.guestBackups(storage, {vmid, type})
+    const visible = yield* reads.guestBackups(storage, {vmid, type}, context)
     if (visible.backups.length > 0) return ok(visible)
     if (!hasJob) yield* checkVisible(context, storage, vmid)
-    return hasJob || hadBackups ? reads.backupsWithHidden(storage, {vmid, type}) : ok(visible)
+    return hasJob || hadBackups ? reads.backupsWithHidden(storage, {vmid, type}, context) : ok(visible)
   })
 }
 
@@ -260,7 +260,7 @@ function listOthers(
   const [type] = guestSelector(service)
   const hasVmid = (backup: Backup): boolean => vmid !== undefined && backup.vmid === vmid && backup.type === type
   return safeTry(async function* () {
-    const {backups, unseen} = yield* reads.backups(isEverywhere ? undefined : storage)
+    const {backups, unseen} = yield* reads.backups(isEverywhere ? undefined : storage, context)
     const candidates = backups.filter((backup) => hasVmid(backup) || serviceIn(backup.notes) === service.name)
     const volumes = guestVolumes(context, candidates)
     if (guest === undefined && volumes.length === 0 && unseen[0] !== undefined) return err(cannotList(unseen[0]))

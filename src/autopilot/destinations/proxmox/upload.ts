@@ -120,7 +120,7 @@ function dumpOnce(
     let warnings: readonly string[] = []
     for (let attempts = 0; ; attempts++) {
       const laterWarnings = yield* waitForRunningBackups(context, dump)
-      const {backups} = yield* pve.service(BackupInventoryService).list({storages: [storage]}, [guest])
+      const {backups} = yield* pve.service(BackupInventoryService).list({storages: [storage], isNamed: true}, [guest])
       const volumes = guestVolumes(context, backups).filter((marked) => marked.volume !== ignored)
       await endTemporaryProtection(context, volumes)
       const volume = volumes.find((marked) => marked.run === run)

@@ -8,7 +8,7 @@ import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
-import {BackupInventoryService, type UnlistedStorage} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackups, type UnlistedStorage} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Listed} from '../../core/drivers/destination.js'
 import type {Damage, Receipt} from '../../core/state/catalog-records.js'
@@ -19,9 +19,10 @@ import {fallbackSetting, pinnedSetting, removedStorage} from '../../core/setting
 import {isInCluster, lacksStorage, type BackupTarget} from '../../core/settings/target.js'
 import {jobsOfGuest} from '../../platforms/proxmox/owning-job.js'
 import {backupStorage} from './storage-choice.js'
+import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 
 /** The context of one operation on the backups of a guest on a Proxmox storage. */
-export interface StorageContext extends BackupTarget {
+export interface StorageContext extends BackupTarget, StorageAccess {
   readonly autopilot: Autopilot
   readonly pve: Pve
   readonly reads: ClusterReads
@@ -123,7 +124,7 @@ function isMadeByRun({service}: StorageContext, {notes}: Backup, run: string): b
 export function findVolume({pve}: StorageContext, id: string): ResultAsync<Backup | undefined, Failure> {
   const {storage, vmid} = parseBackupVolume(id) ?? {}
   const inventory = pve.service(BackupInventoryService)
-  const places = storage === undefined ? {} : {storages: [storage]}
+  const places = storage === undefined ? {} : {storages: [storage], isNamed: true}
   const owners = vmid === undefined ? undefined : [{vmid}]
   return safeTry(async function* () {
     const visible = yield* inventory.list(places, owners)
@@ -157,7 +158,8 @@ export function deleteVolume(
   })
 }
 
-export function cannotList({node, reason, storage}: UnlistedStorage): Failure {
+export function cannotList({isSkipped, node, reason, storage}: UnlistedStorage): Failure {
+  if (isSkipped) return skippedBackups({node, storage})
   return failure('unreachable', `cannot list storage ${storage} on ${node}: ${reason}`)
 }
 

@@ -137,7 +137,7 @@ function lastVolumeOf(
     const recorded = earlier.find(hasVmid)
     if (recorded !== undefined) return ok(recorded.id)
     const destination = yield* autopilot.drivers.destination(primaryTarget(autopilot.settings, service))
-    const {replicas} = yield* destination.list({known: earlier, withOthers: 'never'})
+    const {replicas} = yield* destination.list({known: earlier, withOthers: 'never', isNamed: true})
     return ok(replicas.find(({isExternal, receipt}) => !isExternal && hasVmid(receipt))?.receipt.id)
   })
 }

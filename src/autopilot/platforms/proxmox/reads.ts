@@ -25,6 +25,7 @@ import {GuestService, resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {StorageCheck} from '../../../services/storage/check.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
+import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 
 /** Caches a cluster's API responses, separately for each batch of operations. */
 class Batches {
@@ -38,20 +39,16 @@ class Batches {
 export class ClusterReads {
   readonly #answers = new Map<string, unknown>()
 
-  private constructor(
-    private readonly pve: Pve,
-    private readonly isCheck = false,
-  ) {}
+  private constructor(private readonly pve: Pve) {}
 
   /**
    * Returns the cache of cluster requests that a batch of operations shares, such as one pass over all services.
-   * @param batch identifies the batch. If omitted, returns a new cache for a single operation. If it has
-   * `isCheck`, the backups on stalled nodes are not listed.
+   * @param batch identifies the batch. If omitted, returns a new cache for a single operation.
    */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
     const batches = pve.service(Batches).reads
-    const reads = batches.get(batch) ?? new ClusterReads(pve, 'isCheck' in batch && batch.isCheck === true)
+    const reads = batches.get(batch) ?? new ClusterReads(pve)
     batches.set(batch, reads)
     return reads
   }
@@ -151,16 +148,16 @@ export class ClusterReads {
    * Lists the backups of all guests.
    * @param storage by default, all storages
    */
-  backups(storage?: string): ResultAsync<BackupInventory, Failure> {
+  backups(storage: string | undefined, access: StorageAccess): ResultAsync<BackupInventory, Failure> {
     return this.#once(`all backups ${storage ?? ''}`, () =>
-      this.pve.service(BackupInventoryService).list(this.#places(storage)),
+      this.pve.service(BackupInventoryService).list(this.#places(storage, access)),
     )
   }
 
   /** Lists a guest's backups on a storage, including those whose details Proxmox VE hides from a read-only login. */
-  backupsWithHidden(storage: string, owner: Owner): ResultAsync<BackupInventory, Failure> {
+  backupsWithHidden(storage: string, owner: Owner, access: StorageAccess): ResultAsync<BackupInventory, Failure> {
     const listed = this.#once(`hidden backups ${storage}`, () =>
-      this.pve.service(BackupInventoryService).listWithHidden(this.#places(storage)),
+      this.pve.service(BackupInventoryService).listWithHidden(this.#places(storage, access)),
     )
     return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => isBackupOf(backup, owner)), unseen}))
   }
@@ -171,9 +168,13 @@ export class ClusterReads {
    * listing of the whole storage if possible.
    * @param storage undefined for all storages
    */
-  guestBackups(storage: string | undefined, owner: Owner): ResultAsync<BackupInventory, Failure> {
-    const listAlone = () => this.pve.service(BackupInventoryService).list(this.#places(storage), [owner])
-    const listAll = () => this.backups(storage)
+  guestBackups(
+    storage: string | undefined,
+    owner: Owner,
+    access: StorageAccess,
+  ): ResultAsync<BackupInventory, Failure> {
+    const listAlone = () => this.pve.service(BackupInventoryService).list(this.#places(storage, access), [owner])
+    const listAll = () => this.backups(storage, access)
     const first = this.#once(`backups ${storage ?? ''}`, listAlone)
     if (this.#isFirst(`owner on ${storage ?? ''}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
     return safeTry(async function* () {
@@ -184,8 +185,8 @@ export class ClusterReads {
     })
   }
 
-  #places(storage: string | undefined): BackupPlaces {
-    return {isCheck: this.isCheck, ...(storage !== undefined && {storages: [storage]})}
+  #places(storage: string | undefined, {isNamed}: StorageAccess): BackupPlaces {
+    return storage === undefined ? {} : {storages: [storage], isNamed}
   }
 
   #isFirst(group: string, member: string): boolean {

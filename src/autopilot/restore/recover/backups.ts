@@ -20,6 +20,7 @@ import {lossProblems} from '../problems.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf, type BackupTarget} from '../../core/settings/target.js'
 import {startRisk} from './stored-guests.js'
+import {NAMED} from '../../../domain/cluster/stalled.js'
 
 export interface FoundBackups extends Proposal {
   /** The backups that open findings hold, oldest first. They may have data that the chosen backup lacks. */
@@ -60,7 +61,7 @@ export function findBackups(
     const isDiscovered = guest?.discovery !== undefined && stored !== undefined
     for (const target of isDiscovered ? [] : targetsOf(settings, service)) {
       if (skipsPrimary && target.destination.isPrimary) continue
-      const listed = await listBackups(autopilot, target)
+      const listed = await listBackups(autopilot, target, NAMED)
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))
       else failures.push(`${target.destination.name}: ${listed.error.message}`)
       if (!hasKey || isProxmoxStorage(target)) continue

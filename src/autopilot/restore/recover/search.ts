@@ -47,7 +47,8 @@ export function searchStorages(
     const warnings: Note[] = []
     const backups: Backup[] = []
     for (const storage of only === undefined ? enabled.map((definition) => definition.storage) : [only]) {
-      const listed = await pve.service(BackupInventoryService).listWithHidden({storages: [storage]}, undefined, signal)
+      const places = {storages: [storage], isNamed: only !== undefined}
+      const listed = await pve.service(BackupInventoryService).listWithHidden(places, undefined, signal)
       if (listed.isErr() && only === undefined) {
         unsearched.push(unsearchedNote(storage, listed.error.message))
         continue

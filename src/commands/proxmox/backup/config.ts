@@ -12,6 +12,8 @@ export default class BackupShowConfig extends BackupCommand {
     '<%= config.bin %> <%= command.id %> 101@2026-01-31 --jq .config.net0',
   ]
 
+  protected override readonly onlyReads = true
+
   async run() {
     const {args, flags} = await this.parse(BackupShowConfig)
     const backup = await this.backup(args.backup, flags.node)

@@ -29,6 +29,8 @@ The file gets its name once its SHA-256 checksum matches, and the notes are save
     ...dryRunFlag,
   }
 
+  protected override readonly onlyReads = true
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(BackupDownload)
     const backup = await this.backup(args.backup, flags.node)

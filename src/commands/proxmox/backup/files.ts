@@ -45,6 +45,8 @@ Only backups on Proxmox Backup Server can be browsed. Browsing a backup on any o
     '<%= config.bin %> <%= command.id %> dns@latest /etc/hosts --to .',
   ]
 
+  protected override readonly onlyReads = true
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(BackupFiles)
     const backup = await this.backup(args.backup, flags.node)

@@ -6,7 +6,7 @@ import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../c
 import type {Backup} from '../../../domain/backup/backup.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
-import {BackupInventoryService} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackups} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
@@ -50,8 +50,12 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names, backupPlaces(flags)))
     const owners = names.length === 0 && flags.selector === undefined ? undefined : [...named, ...selected]
     const {backups, unseen} = await this.unwrap(inventory.listWithHidden(backupPlaces(flags), owners, this.signal))
-    for (const {node, reason, storage} of unseen)
-      await this.warning(`backups on storage ${storage} of ${node} are missing: ${reason}`)
+    for (const {isSkipped, node, reason, storage} of unseen)
+      await this.warning(
+        isSkipped
+          ? skippedBackups({node, storage}).message
+          : `backups on storage ${storage} of ${node} are missing: ${reason}`,
+      )
     await this.warnIfLackingPrivileges(backups)
     const now = (await this.connection()).serverTime()
     const ageOf = (backup: Backup): number => now - Date.parse(backup.time)

@@ -19,6 +19,7 @@ import {keepsAll} from '../../../domain/backup/retention.js'
 import {BackupInventoryService, type Owner} from '../../../services/backup/find.js'
 import {BackupPruneService} from '../../../services/backup/prune.js'
 import {noMatch, GuestService} from '../../../services/lookup/guests.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'
@@ -65,14 +66,20 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const keep = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const owners = flags.all ? undefined : await this.owners(names, flags.selector)
     const service = await this.use(BackupPruneService)
+    let isComplete = true
+    const onSkipped = async (warning: string) => {
+      isComplete = false
+      await this.warning(warning)
+    }
+    const places = {...backupPlaces(flags), onSkipped}
     const targets = await this.unwrap(
-      service.plan({places: backupPlaces(flags), trustServer: flags['trust-server'], ...defined({keep, owners})}),
+      service.plan({places, trustServer: flags['trust-server'], ...defined({keep, owners})}),
     )
     await this.warnAboutClockSkew()
     if (keep !== undefined && keepsAll(keep)) this.note('these rules keep every backup')
-    else if (targets.length === 0) this.note('no backups found')
+    else if (targets.length === 0 && isComplete) this.note('no backups found')
     const count = targets.reduce((sum, {preview}) => sum + preview.removed, 0)
-    return runChanges(
+    const result = await runChanges(
       this,
       {
         targets,
@@ -92,6 +99,8 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
         question: `Delete ${count} ${count === 1 ? 'backup' : 'backups'}?`,
       },
     )
+    if (targets.length === 0 && !isComplete) this.endWith(EXIT_CODES.partial)
+    return result
   }
 
   private async owners(names: readonly string[], selectors: string[] | undefined): Promise<Owner[]> {

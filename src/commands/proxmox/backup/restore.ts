@@ -12,7 +12,7 @@ import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/fl
 import {restoredText, restoreQuestion, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
-import {BackupInventoryService} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackups} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
@@ -84,7 +84,8 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const named = args['backup'] as string | undefined
     const places = defined({node: flags['backup-node'] as string | undefined})
     const given = named === undefined ? undefined : await this.unwrap(inventory.find(named, places))
-    const backups = given === undefined ? (await this.unwrap(inventory.list())).backups : []
+    const {backups = [], unseen = []} = given === undefined ? await this.unwrap(inventory.list()) : {}
+    for (const place of unseen) if (place.isSkipped) await this.warning(skippedBackups(place).message)
     const guests = await this.unwrap((await this.use(GuestService)).list(undefined))
     return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
   }
@@ -108,7 +109,10 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const ssh = await nodeShellOf(this)
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
-    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))
+    // A guest is never overwritten with a backup that may not be the one that was meant.
+    const onSkipped = request.inPlace ? undefined : (warning: string) => this.warning(warning)
+    const places = defined({...request.places, onSkipped})
+    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, places, ssh, testRecord}))
     const confirmation = restoreQuestion(plan.prepared)
     const preview = {...plan.preview, source: withCreatedAt(plan.preview.source)}
     const result = await runChange(

@@ -13,6 +13,8 @@ export default class BackupShow extends BackupCommand<WithCreatedAt<BackupDetail
 
   protected override readonly queryKind = 'details'
 
+  protected override readonly onlyReads = true
+
   async run(): Promise<WithCreatedAt<BackupDetails>> {
     const {args, flags} = await this.parse(BackupShow)
     const backup = await this.backup(args.backup, flags.node)

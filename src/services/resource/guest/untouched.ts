@@ -10,6 +10,7 @@ import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {Inventory} from '../../lookup/inventory.js'
+import {NAMED} from '../../../domain/cluster/stalled.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -61,7 +62,9 @@ export function isUntouched(
     const earliestMs = pve.serverClock.now() - agoMs
     for (const {volume} of volumesToDelete(guest, config)) {
       const filter = {vmid: guest.vmid}
-      const volumes = yield* pve.repository(NodeStorageRepository).volumes(guest.node, storageOf(volume) ?? '', filter)
+      const volumes = yield* pve
+        .repository(NodeStorageRepository)
+        .volumes(guest.node, storageOf(volume) ?? '', filter, NAMED)
       if (Date.parse(volumes.find((found) => found.volume === volume)?.createdAt ?? '') < earliestMs) return ok(false)
     }
 

@@ -21,6 +21,12 @@ export function hasFilledPool({details}: Failure): boolean {
   return details?.['reason'] === POOL_FILLED
 }
 
+/** Limits for the space that a task leaves free, instead of the usual ones. `minBytes` wins. */
+export interface ReserveLimits {
+  readonly minBytes: number
+  readonly maxBytes: number
+}
+
 /** Judges the readings of one pool's free space while a task writes to it. */
 export class PoolWatch {
   /** True if the pool ran out of space at any reading, although it may have recovered since. */
@@ -29,13 +35,10 @@ export class PoolWatch {
   #bytesPerMs = 0
   #last: {readonly freeBytes: number; readonly timeMs: number} | undefined
 
-  /**
-   * @param diskBytes the full size of the new disks; 0 if it is unknown
-   * @param fixedReserveBytes replaces the reserve that follows the write speed
-   */
+  /** @param diskBytes the full size of the new disks; 0 if it is unknown */
   constructor(
     private readonly diskBytes: number,
-    private readonly fixedReserveBytes?: number,
+    private readonly limits: ReserveLimits = {minBytes: 0, maxBytes: Infinity},
   ) {}
 
   /** Records a reading. */
@@ -73,7 +76,10 @@ export class PoolWatch {
   }
 
   get #reserveBytes(): number {
-    if (this.fixedReserveBytes !== undefined) return this.fixedReserveBytes
+    return Math.max(this.limits.minBytes, Math.min(this.limits.maxBytes, this.#usualReserveBytes))
+  }
+
+  get #usualReserveBytes(): number {
     // The speed is that of the whole pool, so it includes the tasks of other commands and machines.
     const reserve = Math.min(MAX_RESERVE_BYTES, Math.max(MIN_RESERVE_BYTES, this.#bytesPerMs * STOP_MS))
     const spareBytes = this.#peakBytes - this.diskBytes

@@ -118,8 +118,10 @@ export class RestorePreparation extends Service {
       }
       const needs = isPuttingBack(base) ? [] : plan.storages
       const spaces = new Map<string, RestoreSpace>()
+      let isShort = false
       const shortageOn = async (node: string): Promise<string | undefined> => {
         const space = await restoreSpace(this.pve, base, node)
+        isShort ||= space.isErr()
         if (space.isErr()) return space.error.message
         spaces.set(node, space.value)
         return undefined
@@ -138,7 +140,8 @@ export class RestorePreparation extends Service {
         new Map(),
       )
       const isAbsent = ({storage}: {storage: string}) => resources.storages.every((known) => known.storage !== storage)
-      if (placed.isErr() && plan.storages.some(isAbsent)) return err({...placed.error, hint: OTHER_STORAGE})
+      if (placed.isErr() && (isShort || plan.storages.some(isAbsent)))
+        return err({...placed.error, hint: OTHER_STORAGE})
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       const {node, placement, warnings} = yield* placed

@@ -9,6 +9,7 @@ import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
 import type {RestoreRoute} from './restore-route.js'
 import type {NodeShell} from '../node/node-shell.js'
+import type {ReserveLimits} from '../../domain/storage/pool-watch.js'
 
 export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   /** A volume, `GUEST@WHEN` or `GUEST`. */
@@ -62,8 +63,8 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
 export interface RestoreSpace {
   /** True if the estimated data does not fit, so that the user has to confirm the restore. */
   readonly mayNotFit: boolean
-  /** The bytes that a restore test leaves free, by storage. */
-  readonly reserves: ReadonlyMap<string, number>
+  /** By storage, for tests and for restores in place. */
+  readonly reserves: ReadonlyMap<string, ReserveLimits>
   readonly warnings: readonly string[]
 }
 

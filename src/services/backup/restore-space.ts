@@ -3,12 +3,12 @@ import {parseBackupVolume} from '../../domain/backup/backup.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {MIN_RESERVE_BYTES} from '../../domain/storage/pool-watch.js'
+import {MIN_RESERVE_BYTES, type ReserveLimits} from '../../domain/storage/pool-watch.js'
 import {formatSize} from '../../domain/text/size.js'
-import {GIB} from '../../domain/units.js'
+import {GIB, MIB} from '../../domain/units.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
-import {insufficientSpace} from '../storage/check.js'
+import {insufficientSpace, isThick} from '../storage/check.js'
 import type {TaskWrites} from '../storage/pool-guard.js'
 import type {PreparedRestore, RestoreSpace} from './restore-request.js'
 
@@ -16,6 +16,8 @@ import type {PreparedRestore, RestoreSpace} from './restore-request.js'
 const COMPRESSION = 2
 /** What a restore test leaves free, because nobody needs its guest. */
 const TEST_RESERVE = {share: 0.05, minBytes: 5 * GIB}
+/** The least reserve of a restore in place. */
+const IN_PLACE_RESERVE_BYTES = 256 * MIB
 
 type Restore = Pick<PreparedRestore, 'backup' | 'kind' | 'plan' | 'request' | 'type'>
 
@@ -37,9 +39,7 @@ export async function restoreSpace(
 ): Promise<Result<RestoreSpace, Failure>> {
   const {backup, plan, request} = restore
   const isTest = request.isIsolatedLater === true
-  const space = {mayNotFit: false, reserves: new Map<string, number>(), warnings: [] as string[]}
-  if (isPuttingBack(restore)) return ok(space)
-
+  const space = {mayNotFit: false, reserves: new Map<string, ReserveLimits>(), warnings: [] as string[]}
   const content = [...new Set(plan.storages.map((need) => need.content))]
   const states = await pve.repository(NodeStorageRepository).list(node, content).unwrapOr([])
   for (const {bytes = 0, storage} of plan.storages) {
@@ -51,23 +51,35 @@ export async function restoreSpace(
       continue
     }
 
+    if (restore.kind === 'in-place' && !isPuttingBack(restore)) {
+      // A guest whose data has not grown must come back, even if the pool was already below the usual reserve.
+      space.reserves.set(storage, {minBytes: 0, maxBytes: Math.max(IN_PLACE_RESERVE_BYTES, state.freeBytes / 2)})
+      if (state.freeBytes < MIN_RESERVE_BYTES && !isThick(state))
+        space.warnings.push(
+          `storage "${storage}" is almost full, so the restore may be stopped after it has deleted the old disks`,
+        )
+    }
+
     const freeBytes = state.freeBytes + freedBytes(state, freed)
     // A container volume without a size limit has the size 0.
     const diskBytes = bytes || Infinity
     if (diskBytes <= freeBytes) continue
     const archiveBytes = plan.storages.length === 1 && !isOnServer(restore) ? (backup.sizeBytes ?? 0) : 0
     const overflow = insufficientSpace({...state, freeBytes}, node, archiveBytes)
-    if (overflow !== undefined) return err(overflow)
+    if (overflow !== undefined && !isPuttingBack(restore)) return err(overflow)
 
     const dataBytes = estimateData(restore, bytes) ?? (isTest ? maxData(restore, state) : undefined)
     const reserveBytes = isTest ? testReserve(state) : MIN_RESERVE_BYTES
-    if (isTest) space.reserves.set(storage, reserveBytes)
+    if (isTest) space.reserves.set(storage, {minBytes: reserveBytes, maxBytes: reserveBytes})
     const neededBytes = dataBytes === undefined ? 0 : Math.min(diskBytes, dataBytes) + reserveBytes
     if (neededBytes <= freeBytes) continue
     const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the data and a reserve need about ${formatSize(neededBytes)}`
     if (isTest) return fail('no-capacity', shortage, {details: {reason: 'storage-full'}})
-    space.warnings.push(`${shortage}. The restore will be stopped before the storage is full`)
-    space.mayNotFit = true
+    space.mayNotFit = !isPuttingBack(restore)
+    const outcome = space.mayNotFit
+      ? 'The restore is stopped if the storage is about to fill up'
+      : 'The restore of a safety copy is never stopped, so free up space first'
+    space.warnings.push(`${shortage}. ${outcome}`)
   }
 
   return ok(space)
@@ -81,9 +93,15 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
   const volumes = plan.storages.map(({bytes, storage}) => ({
     storage,
     bytes: hasMoves ? totalBytes(prepared) : bytes,
-    reserveBytes: space.reserves.get(storage),
+    reserve: space.reserves.get(storage),
   }))
-  return {node, type, volumes, neverStops: isPuttingBack(prepared)}
+  return {
+    node,
+    type,
+    volumes,
+    neverStops: isPuttingBack(prepared),
+    isStoppedByCaller: prepared.request.isIsolatedLater === true,
+  }
 }
 
 /** An upper limit, because LVM-thin and ZFS do not list how much space a volume takes. */

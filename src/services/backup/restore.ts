@@ -222,6 +222,7 @@ export class BackupRestoreService extends Service {
     const {request, running, type} = prepared
     recordDamage(this.pve, prepared, failed, waitOptions)
     const start = request.start ?? running
+    if (failed.details?.['unwatched'] === true) return withSafetyCopyHint(failed, copy, running)
     if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
     // A rollback into a full pool would lose data too.
     if (hasFilledPool(failed))

@@ -112,7 +112,7 @@ export function createTask(pve: Pve, request: NewGuestRequest, node: string): Cr
   return {
     ...request,
     node,
-    describe: (vmid) => `creation of ${guestLabel({type, vmid, name})}`,
+    describe: (vmid) => `${taskType === undefined ? 'creation' : 'restore'} of ${guestLabel({type, vmid, name})}`,
     send: (vmid) => pve.repository(NewGuestRepository).create(type, node, vmid, name, withNotes(vmid)),
     task: (vmid) => ({node, vmid, type: taskType ?? (type === 'qemu' ? 'qmcreate' : 'vzcreate')}),
     isOurs: (vmid) =>

@@ -2,7 +2,7 @@ import {err, ok, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {GuestType} from '../../domain/guest.js'
-import {POOL_FILLED, PoolWatch} from '../../domain/storage/pool-watch.js'
+import {POOL_FILLED, PoolWatch, type ReserveLimits} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -13,14 +13,14 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {isThick} from './check.js'
 import {importTargets} from '../../domain/device/disks.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 
 /** A volume that a task fills with data. */
 export interface WrittenVolume {
   readonly storage: string
   /** Its full size; absent or 0 if that is unknown. */
   readonly bytes?: number | undefined
-  /** The space to leave free, if it is more than usual. */
-  readonly reserveBytes?: number | undefined
+  readonly reserve?: ReserveLimits | undefined
 }
 
 /** What a task writes to the storages of one node. */
@@ -31,6 +31,8 @@ export interface TaskWrites {
   readonly volumes: readonly WrittenVolume[] | 'unknown'
   /** Set for a task that must run to its end. A full pool is still a failure. */
   readonly neverStops?: boolean
+  /** Set if the caller stops the task when the wait ends early. */
+  readonly isStoppedByCaller?: boolean
 }
 
 /** What a task writes that sets these options of a guest. */
@@ -64,7 +66,7 @@ export class PoolGuard extends Service {
     if (writes.volumes === 'unknown') return
     for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
       const diskBytes = volumes.reduce((sum, {bytes = 0}) => sum + bytes, 0)
-      this.#pools.set(storage, new PoolWatch(diskBytes, volumes[0]?.reserveBytes))
+      this.#pools.set(storage, new PoolWatch(diskBytes, volumes[0]?.reserve))
     }
   }
 
@@ -83,9 +85,11 @@ export class PoolGuard extends Service {
       })
       const failed = ended.isErr() ? ended.error : undefined
       if (failed !== undefined && failed.details?.['exitStatus'] === undefined) {
-        // Restore tests stop their task themselves.
-        if (!this.#hasOwnReserve) this.#warnUnwatched()
-        return err(failed)
+        if (this.writes.isStoppedByCaller === true || !this.#warnUnwatched()) return err(failed)
+        // Waiting again would report OK for a task that fills the pool.
+        const hint = `The task is still running. To stop it: homelab proxmox task stop ${shellWord(upid)}`
+        const details = {...failed.details, unwatched: true}
+        return err(this.writes.neverStops === true ? failed : {...failed, hint, details})
       }
 
       const filled = await this.checkAfter(what, failed)
@@ -98,11 +102,6 @@ export class PoolGuard extends Service {
   async leaveUnwatched(): Promise<void> {
     await this.#read()
     this.#warnUnwatched()
-  }
-
-  get #hasOwnReserve(): boolean {
-    const {volumes} = this.writes
-    return volumes !== 'unknown' && volumes.some(({reserveBytes}) => reserveBytes !== undefined)
   }
 
   async #read(): Promise<void> {
@@ -150,7 +149,8 @@ export class PoolGuard extends Service {
   async checkAfter(what: string, failed?: Failure): Promise<Failure | undefined> {
     await this.#read()
     for (const [storage, {freeBytes, hasFilled}] of this.#pools) {
-      const isFull = freeBytes === 0 && this.writes.volumes !== 'unknown'
+      // A task that fails in a pool that was already full could not allocate its volumes.
+      const isFull = freeBytes === 0 && failed === undefined && this.writes.volumes !== 'unknown'
       if (!isFull && !hasFilled) continue
       const cause = `${this.#label(storage)} ran out of space`
       const others = 'Other guests on that storage may have lost writes'
@@ -185,12 +185,15 @@ export class PoolGuard extends Service {
     }
   }
 
-  #warnUnwatched(): void {
-    for (const [storage, {freeBytes, isTight}] of this.#pools) {
-      if (!isTight) continue
+  /** Returns whether any pool is at risk. */
+  #warnUnwatched(): boolean {
+    const tight = [...this.#pools].filter(([, {isTight}]) => isTight)
+    for (const [storage, {freeBytes}] of tight) {
       const state = `${this.#label(storage)} has ${formatSize(freeBytes)} free`
       this.#warn(`${state}, and is not watched while the task continues. ${RISK}`)
     }
+
+    return tight.length > 0
   }
 
   #warn(text: string, show = this.options.onWarning): void {

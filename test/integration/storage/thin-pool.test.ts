@@ -24,7 +24,7 @@ const ROUTES: readonly Route[] = [
   {line: 'backup restore shop --as copy --node pve1', backup: 'shop'},
   {line: 'backup restore files --in-place --yes', backup: 'files', exitCode: 11},
   {line: 'backup restore shop --in-place --yes', backup: 'shop', exitCode: 11},
-  {line: 'backup test shop --node pve1 --yes', backup: 'shop', moreGib: 4, exitCode: 9},
+  {line: 'backup test files --node pve1 --yes', backup: 'files', moreGib: 4, exitCode: 9},
   {line: 'autopilot restore shop --as copy', backup: 'shop', given: 'storage set thin --nodes pve1'},
   {line: 'autopilot restore shop --in-place --yes', backup: 'shop', exitCode: 11},
   {line: RECOVER, backup: 'shop', given: 'vm delete shop --yes', pool: {node: 'pve2'}, exitCode: 9},
@@ -82,7 +82,7 @@ describe('tasks that write to a thin pool', () => {
     lab.leave(3)
     const running = lab.run(COPY)
     lab.whenRestore(undefined, () => running.signal('SIGINT'))
-    expect((await running).stderr).to.contain('is not watched while the task continues')
+    expect((await running).stderr).to.match(/is not watched while the task continues[^]*task stop/)
     await lab.clock.sleep(60_000)
     expect([lab.freeBytes, lab.restores()]).to.deep.equal([0, ['OK']])
   })
@@ -117,6 +117,13 @@ describe('tasks that write to a thin pool', () => {
     lab.editVolumes('thin', {used: 6 * GIB})
     lab.leave(0)
     expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).not.to.contain('need about')
+  })
+
+  it('a VM whose data has not grown is restored in place with less than the usual reserve', async () => {
+    await lab.backUp('shop', 2)
+    lab.editVolumes('thin', {used: 4 * GIB})
+    lab.leave(0.5)
+    expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).to.contain('almost full')
   })
 
   it('a safety copy is put back although it uses the reserve', async () => {
@@ -167,7 +174,7 @@ describe('tasks that write to a thin pool', () => {
     const running = lab.run('autopilot restore shop --in-place --yes')
     lab.whenRestore(undefined, () => running.signal('SIGINT'))
     await running
-    expect(await lab.expectExit(8, 'autopilot restore shop --in-place --yes')).to.contain('was stopped')
+    expect(await lab.expectExit(8, 'autopilot resume')).to.contain('was stopped')
     expect(lab.minFreeBytes).to.be.above(0)
   })
 

@@ -3,8 +3,8 @@ import {PoolWatch} from '../../../../src/domain/storage/pool-watch.js'
 import {GIB} from '../../../../src/domain/units.js'
 
 /** A watch after readings in GiB that are one second apart. */
-function after(diskGib: number, readings: readonly number[], reserveBytes?: number): PoolWatch {
-  const watch = new PoolWatch(diskGib * GIB, reserveBytes)
+function after(diskGib: number, readings: readonly number[], minBytes = 0): PoolWatch {
+  const watch = new PoolWatch(diskGib * GIB, {minBytes, maxBytes: Infinity})
   for (const [second, freeGib] of readings.entries()) watch.add(freeGib * GIB, second * 1000)
   return watch
 }

@@ -7,6 +7,7 @@ import {RestorePreparation} from '../../../../src/services/backup/plan-restore.j
 import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 
 const GIB = 2 ** 30
 const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'
@@ -19,6 +20,7 @@ describe('restoring a VM that has more memory than the node has free', () => {
     const storages = [{storage: 'pbs', node: 'a', available: true, content: ['backup']}]
     pve.stub(Inventory).resources.returns(okAsync({nodes, storages, guests: []} as never))
     pve.stub(BackupInventoryService).find.returns(okAsync(backup))
+    pve.stub(NodeStorageRepository).list.returns(okAsync([]))
     pve.stub(BackupRepository).config.returns(okAsync('name: db\nmemory: 4096\n'))
     return pve.service(RestorePreparation).prepare({
       backup: VOLUME,

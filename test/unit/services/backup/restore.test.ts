@@ -67,6 +67,7 @@ async function restore(
       saved: {values: {}},
       attach: {},
       moves: {},
+      storages: [],
       parameters: {},
       unplugged: [],
       leftOut: [],

@@ -40,6 +40,7 @@ export class InspectedService {
   configuredPaths: readonly string[]
   volatile: readonly string[]
   notBackedUp: readonly string[] = []
+  exclude: readonly string[] = []
   warnings: string[] = []
   retired: readonly string[] = []
   sizeBytes = 1000
@@ -131,6 +132,7 @@ export class InspectedService {
       service: {
         name: 'app',
         paths: this.configuredPaths,
+        exclude: this.exclude,
         volatile: this.volatile,
         notBackedUp: this.notBackedUp,
         ...(pre && {pre}),

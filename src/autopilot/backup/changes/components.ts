@@ -6,13 +6,14 @@ import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../
 import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {departureOf, newDepartures} from './departures.js'
+import {countFiles, EXCLUDED_FILES, isIncludedAgain} from './exclusions.js'
 import {isLeftBehind} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {hasLostRows} from './rows.js'
 import {holdOf, pathOfSubject, quoted, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
 interface ComponentContext extends InspectionContext {
-  /** True if the user has removed this path from the service's `backup_paths` setting. */
+  /** True if the user has removed this path from the service's `backup_paths` setting, or excluded it. */
   readonly wasRemoved: (path: string) => boolean
   /** The service's `not_backed_up` setting. */
   readonly notBackedUp: readonly string[]
@@ -94,6 +95,7 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   const component = components.find((candidate) => candidate.name === name)
   const [hold] = finding.holds ?? []
   if (component === undefined && hold !== undefined) {
+    if (name === EXCLUDED_FILES) return isIncludedAgain(hold, context) ? undefined : finding
     const isMounted = components.some(({mounts = []}) => mounts.some(({path}) => path === name))
     // A bind mount inside another component is back in use. Its notice would hide new losses.
     if (finding.severity === 'notice' && isMounted) return undefined
@@ -186,13 +188,13 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
 
 /**
  * True if a directory is not the one that an earlier backup read, and has other contents. Its disk is not mounted, or
- * its volume was deleted, and the application may have written new default files.
+ * its volume was deleted, and the application may have written new default files. Also true if all its files are excluded.
  */
 function isReplaced(component: Component, reference: Receipt, context: ComponentContext): boolean {
   const {name, files = 0, identity, mayBeEmpty} = component
   const before = componentIn(reference, name)
   if (before === undefined) return false
-  if (isLeftBehind(component, reference, context)) return true
+  if (isLeftBehind(component, reference, context) || isEmptiedByExclude(component, reference, context)) return true
   const isComparable = identity !== undefined && before.identity !== undefined
   if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
   if (hasLostRows(pathsOf(component), reference, context)) return true
@@ -206,6 +208,12 @@ function isReplaced(component: Component, reference: Receipt, context: Component
     ((context.isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
   const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
   return hasLostMost(before, comparison, isOther, context)
+}
+
+function isEmptiedByExclude(component: Component, reference: Receipt, context: ComponentContext): boolean {
+  if (component.files !== 0 || component.mayBeEmpty) return false
+  const isExcluded = (path: string) => isWithinAny(path, pathsOf(component)) && context.isExcluded(path)
+  return countFiles(reference, isExcluded, context) > 0
 }
 
 /** @param recorded the finding about the same component that this one continues */
@@ -232,6 +240,14 @@ function replacedFinding(
     // The entry names this event, so that it cannot hide an unmounted disk later.
     ignore: {setting: 'not_backed_up', subject: subjectSince(name, reference)},
   }
+  if (isEmptiedByExclude(component, reference, context)) {
+    return {
+      ...finding,
+      message: `the exclude setting leaves no files of ${quotedPath(name)} in the backup`,
+      advice: retryStep('Correct the exclude setting', context),
+    }
+  }
+
   if (!isLeftBehind(component, reference, context)) return finding
   return {
     ...finding,

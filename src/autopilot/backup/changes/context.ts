@@ -37,4 +37,6 @@ export interface InspectionContext {
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
   /** True for a path where files come and go, so that they never count as lost. */
   readonly isSkipped: (path: string) => boolean
+  /** True for a path that the `exclude` setting keeps out of the new backup. */
+  readonly isExcluded: (path: string) => boolean
 }

@@ -132,7 +132,9 @@ function changesToCheck(
     const next = ordered[index + 1]?.earlier
     return {...comparison, losses: next === undefined ? losses : losses.filter(({file}) => !contains(next, file))}
   })
-  return [...returned, ...regular].filter(({losses}) => losses.length > 0)
+  return [...returned, ...regular]
+    .map((comparison) => only(comparison, (path) => !context.isExcluded(path)))
+    .filter(({losses}) => losses.length > 0)
 }
 
 /** Returns the paths whose changes after this backup already have a notice. For the previous backup, there are none. */
@@ -145,7 +147,9 @@ function reportedSince(backup: IndexedBackup, open: readonly StoredFinding[]): s
 
 function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges, context: InspectionContext): Verdict {
   const {earlier, losses} = changes
-  const files = earlier.files.filter((file) => hasContents(file) && !context.isSkipped(file.path))
+  const files = earlier.files.filter(
+    (file) => hasContents(file) && !context.isSkipped(file.path) && !context.isExcluded(file.path),
+  )
   const trees = tallyTrees(files, losses, before, ages)
   const root = trees.at(-1)!
   const damaged = damagedTrees(trees).map((tree) => ({tree, path: pathOf(tree)}))

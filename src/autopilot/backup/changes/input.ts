@@ -11,6 +11,8 @@ export interface History extends FileHistory, GuestHistory {
   readonly seenWarnings?: SeenWarnings
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
+  /** The `exclude` patterns whose effect has been reported. */
+  readonly exclude?: readonly string[]
 }
 
 /**
@@ -18,7 +20,7 @@ export interface History extends FileHistory, GuestHistory {
  * same `FileStore`.
  */
 export interface InspectionInput {
-  readonly service: Pick<ServiceSettings, 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'>
+  readonly service: Pick<ServiceSettings, 'exclude' | 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'>
   /** True for a Proxmox guest, whose left-out disks the audit judges. */
   readonly isAudited?: boolean
   readonly current: Hold & {

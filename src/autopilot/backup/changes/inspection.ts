@@ -3,6 +3,7 @@ import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
 import type {InspectionContext} from './context.js'
 import {withoutDeparted} from './departures.js'
+import {exclusionNotice, exclusionTest} from './exclusions.js'
 import {FileTable} from './file-table.js'
 import {inspectFiles, uncomparedBaselines} from './files.js'
 import {inspectIdentity, inspectSize} from './guests.js'
@@ -51,11 +52,18 @@ function applyRules(input: InspectionInput): Inspection {
     history.configuredPaths === undefined ? service.paths.length > 0 : isWithinAny(path, history.configuredPaths)
   const componentFindings = inspectComponents({
     ...context,
-    wasRemoved: (path) => wasConfigured(path) && !isWithinAny(path, service.paths),
+    wasRemoved: (path) => context.isExcluded(path) || (wasConfigured(path) && !isWithinAny(path, service.paths)),
     notBackedUp: service.notBackedUp ?? [],
     isAudited: input.isAudited === true,
     hasPreHook: service.pre !== undefined,
   })
+  const {exclude: reported = []} = history
+  const added = service.exclude.filter((pattern) => !reported.includes(pattern))
+  const excluded = previous && exclusionNotice(added, [previous, ...uncomparedBaselines(history)], context)
+  if (excluded !== undefined) componentFindings.push(excluded)
+  // If the previous file list is unreadable, the next backup reports the new patterns.
+  const exclude = previous === undefined || context.comparisonWith(previous) ? service.exclude : reported
+
   const replaced = componentFindings.flatMap((draft) => (draft.code === 'component-empty' ? componentOf(draft)! : []))
   const contents =
     files === undefined
@@ -77,7 +85,7 @@ function applyRules(input: InspectionInput): Inspection {
       ...inspectRows(context, replaced),
       ...warnings.findings,
     ],
-    history: {...contents.history, seenWarnings: warnings.seen, configuredPaths: service.paths, gap},
+    history: {...contents.history, seenWarnings: warnings.seen, configuredPaths: service.paths, exclude, gap},
   }
 }
 
@@ -126,6 +134,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     open: input.findings.filter((finding) => isOpen(finding)),
     comparisonWith,
     isSkipped,
+    isExcluded: exclusionTest(service.exclude, {files, roots}),
   }
 }
 

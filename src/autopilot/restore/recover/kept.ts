@@ -134,7 +134,8 @@ function lossBetween({autopilot, backup, service}: Survivor, before: Contents, a
   const receipt = {...backup, components: before.components}
   const files = [...new Map(after.files.map((file) => [file.path, file])).values()]
   const {findings} = inspect({
-    service,
+    // An exclude pattern does not show that the files which it matches have survived.
+    service: {...service, exclude: []},
     current: {run: '', time: autopilot.timing.now(), sizeBytes: 0, warnings: [], components: after.components, files},
     previous: {receipt, files: before.files},
     earlier: [receipt],

@@ -2,6 +2,7 @@ import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
+import {expressionOf} from '../../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {patternsBelow} from '../../../core/programs/tar.js'
@@ -30,36 +31,6 @@ export function excludedBy(
     const root = roots.find((candidate) => isWithin(file, candidate.path))
     const name = toText(root === undefined ? file : rebase(file, root.path, root.name))
     return expressions.some((expression) => expression.test(name))
-  }
-}
-
-/**
- * Converts a tar or restic exclude pattern to a regular expression. If it matches a directory, it also matches
- * everything inside.
- */
-function expressionOf(pattern: string): RegExp {
-  const star = pattern.includes('**') ? '.*' : '[^/]*'
-  const literal = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
-  const source = pattern.replaceAll(/\*\*\/|\*+|\[[!^]?.(?:\[:\w+:\]|[^\]])*\]|\\?./gsu, (token) => {
-    if (token === '**/') return '(?:.*/)?'
-    if (token.startsWith('*')) return star
-    if (token === '?') return '[^/]'
-    if (token.startsWith('[') && token.length > 1) return classOf(token)
-    return literal(token.replace(/^\\(?=.)/s, ''))
-  })
-  return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 'su')
-}
-
-/**
- * Converts a character class in an exclude pattern, such as `[a-z]`, to a regular expression. An unsupported class
- * matches any character. Excluding too much is the safer mistake, because a restore leaves excluded files alone.
- */
-function classOf(token: string): string {
-  const source = token.replace(/^\[!/, '[^')
-  try {
-    return new RegExp(source, 'u').source
-  } catch {
-    return '[^/]'
   }
 }
 

@@ -6,11 +6,14 @@ import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination, Listed, Upload, UploadOptions} from '../core/drivers/destination.js'
 import {withCleanup} from '../core/drivers/payload.js'
-import type {Label} from '../core/state/catalog-records.js'
+import type {Label, StoredFinding} from '../core/state/catalog-records.js'
+import {canAcknowledge} from './catalog/findings.js'
+import {heldReplicas} from './catalog/retention.js'
+import {shortBackupId} from './catalog/selection.js'
 import {assess, intactParent} from './catalog/verdict.js'
 import type {RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
-import type {BackupTarget} from '../core/settings/target.js'
+import {targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {storeCommand} from './findings.js'
 import {freeSpace} from './forecast.js'
 import {reclaimSpace} from './prune.js'
@@ -66,8 +69,11 @@ export function storeReplica<T extends {readonly stored: Listed}>(
       }
     }
 
-    if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
-      return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
+    if (sent.isErr() && sent.error.kind === 'no-capacity') {
+      const failed = withSpaceDetails(autopilot, target, destination, sent.error, await free())
+      return err(withHeldBackups(autopilot, target, failed))
+    }
+
     // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
     if (sent.isErr() && sent.error.kind === 'check-failed')
       ignoreFailure(await scanTarget(autopilot, target, NAMED), 'the scan records its own failure')
@@ -102,6 +108,31 @@ function withSpaceDetails(
   ]
   const details = {...failed.details, freeBytes, backups: kept.length}
   return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: steps.join('. '), details}
+}
+
+/** Extends a "disk full" error with the backups of any service that findings hold there, and how to release them. */
+function withHeldBackups({catalog, settings}: Autopilot, {destination}: BackupTarget, failed: Failure): Failure {
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  const backups = new Set<string>()
+  const findings: StoredFinding[] = []
+  for (const target of targets.filter((other) => other.destination.name === destination.name)) {
+    const {name} = target.service
+    const stored = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+    for (const finding of catalog.openFindings(name)) {
+      const held = (finding.holds ?? []).flatMap((hold) => heldReplicas(stored, hold))
+      for (const {receipt} of held) backups.add(`${shortBackupId(receipt.id)} of ${name} (finding ${finding.id})`)
+      if (held.length > 0) findings.push(finding)
+    }
+  }
+
+  if (backups.size === 0) return failed
+  const notices = findings.filter((finding) => canAcknowledge(finding)).map(({id}) => id)
+  const steps = [`Open findings hold the backups ${[...backups].join(', ')}`]
+  if (notices.length < findings.length) steps.push('A problem holds its backup until it is fixed or ignored')
+  if (notices.length > 0)
+    steps.push(`If you no longer need their data, release them: homelab autopilot ack ${notices.join(' ')}`)
+  if (failed.hint !== undefined) steps.push(failed.hint)
+  return {...failed, hint: steps.join('. '), details: {...failed.details, notices}}
 }
 
 /**

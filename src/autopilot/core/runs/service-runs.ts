@@ -44,7 +44,7 @@ export interface RunResult<T> {
  */
 export type Notice =
   | {readonly event: GoodNewsEvent; readonly text: string}
-  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
+  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'details' | 'hint' | 'message'>}
 
 /**
  * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
@@ -262,8 +262,11 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   private queueAlert(run: string, name: string, notice: Notice): void {
     const {outbox} = this.autopilot
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
-    const {hint = '', message} = notice.failure
-    const {explanations, step} = splitAdvice(hint, [`homelab autopilot resume ${run}`])
+    const {details, hint = '', message} = notice.failure
+    const trusted = [`homelab autopilot resume ${run}`]
+    const notices = details?.['notices']
+    if (Array.isArray(notices)) trusted.push(`homelab autopilot ack ${notices.join(' ')}`)
+    const {explanations, step} = splitAdvice(hint, trusted)
     outbox.queue({
       event: notice.event,
       name,

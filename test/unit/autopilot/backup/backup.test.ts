@@ -97,6 +97,21 @@ describe('the backup job', () => {
     expect([outcomes, lab.primary.runs('db')]).to.deep.equal([['ok'], [run]])
   })
 
+  it('a full destination names the held backups, and acknowledging their notice frees the space', async () => {
+    const held = (await lab.nights(4)).at(-1)
+    lab.source().contents = {sizeBytes: MIB}
+    await lab.nights(2)
+    const {id} = lab.findings()[0]!
+    lab.primary.capacity = lab.primary.runs('db').length
+    const [result] = (await lab.night()).results
+    expect(result?.ok === false && result.error.hint)
+      .to.contain(`db-${held} of db`)
+      .and.contain(`autopilot ack ${id}`)
+    expect((await lab.messages()).at(-1)?.text).to.contain(`autopilot ack ${id}`)
+    lab.acknowledge(id)._unsafeUnwrap()
+    expect((await lab.night()).outcomes).to.deep.equal(['ok'])
+  })
+
   it('a full destination also loses the expired backups of services outside of the run', async () => {
     lab.configure({services: [serviceNamed('db'), serviceNamed('web')]})
     const runs = await lab.nights(2)

@@ -130,6 +130,9 @@ function withSqliteTool<T>(
 
 function outcomeOf(database: Database, check: SqliteCheck | undefined, {service}: Stage): DatabaseCapture {
   if (check?.damage === undefined) return {database, method: 'files', ...(check && {tables: check.tables})}
-  const remedy = `Repair the database, or restore it from an earlier backup of ${service.name}`
+  // Applications such as Home Assistant rename a damaged database to NAME.corrupt.DATE, and never use it again.
+  const remedy = /[._-]corrupt[^/]*$/i.test(database.name)
+    ? 'This file looks like the leftover of a damaged database. If you no longer need it, delete it, or add it to the exclude setting'
+    : `Repair the database, or restore it from an earlier backup of ${service.name}. If the file is no longer in use, delete it or exclude it`
   return {database, method: 'files', problem: {problem: `the SQLite database is damaged: ${check.damage}`, remedy}}
 }

@@ -24,7 +24,7 @@ import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from 
 import {hasComponents, observeComponents} from './components.js'
 import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {LateResults} from './late-results.js'
-import {hasDeclaredStop, reviewStop} from './stops.js'
+import {hasDeclaredStop, reviewStop, declareStopStep} from './stops.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
@@ -483,7 +483,7 @@ function guestState(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,
   cluster: Result<ClusterFacts, Failure>,
-): Pick<Observation, 'dependsOn' | 'isExpected' | 'problem'> {
+): Pick<Observation, 'dependsOn' | 'fix' | 'isExpected' | 'problem'> {
   const [type, selector] = guestSelector({name, ...guest})
   const guests = cluster.map((facts) => facts.guests)
   return guests
@@ -492,6 +492,7 @@ function guestState(
       (guest) => ({
         dependsOn: [monitored('node', guest.node)],
         ...statusProblem(guest, cluster.unwrapOr(undefined)?.stoppedForBackup),
+        ...(guest.status === 'stopped' && {fix: declareStopStep(name)}),
       }),
       ({message}) => {
         // A few minutes after a node fails, Proxmox VE lists its guests without their names. A guest that was not found

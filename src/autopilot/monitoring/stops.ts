@@ -1,5 +1,7 @@
+import {nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
+import type {NextStep} from '../core/settings/notification.js'
 import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
 
 interface DeclaredStop extends Pick<Activity, 'starts'> {
@@ -13,6 +15,11 @@ const STOP = new StoredValue<DeclaredStop>('declared-stop')
 /** True if `autopilot stop` has stopped a service, and no start has been noticed since. Sends no requests. */
 export function hasDeclaredStop(state: ValueStore, service: string): boolean {
   return STOP.get(state, service) !== undefined
+}
+
+/** Returns the advice for a guest that is down, and may have been shut down outside the autopilot. */
+export function declareStopStep(service: string): NextStep {
+  return nextStep('If you shut it down on purpose', 'autopilot', 'stop', service)
 }
 
 /** Records that a service has just been stopped on purpose. */

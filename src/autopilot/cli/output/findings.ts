@@ -11,7 +11,8 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
 import {CopyRuns} from '../../backup/copy.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import type {BackupTarget} from '../../core/settings/target.js'
+import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
+import {declareStopStep} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
 export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
@@ -50,10 +51,16 @@ export function statusNotes(
     ...openFindingLines(services, shown),
     ...others,
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
+    ...downGuestLines(services),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
     ...services.flatMap(({name, updateWarning}) => (updateWarning === undefined ? [] : `${name}: ${updateWarning}`)),
   ]
+}
+
+function downGuestLines(services: readonly ServiceStatus[]): string[] {
+  const down = services.filter(({health, type}) => health === 'down' && isInCluster({type}))
+  return down.map(({name}) => `${name} is down. ${declareStopStep(name)}`)
 }
 
 function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {

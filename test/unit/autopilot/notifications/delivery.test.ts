@@ -123,7 +123,9 @@ describe('messages', () => {
       'the cluster does not answer: pve1 timed out\nAffected: db, web\nSince 21 Dec, 03:35 CET.\nTo see more: homelab doctor',
     )
     expect(back).to.contain('Missed backups: db, web.').and.to.contain('From 21 Dec, 03:35 CET to 21 Dec, 03:55 CET.')
-    expect(down).to.equal('db (VM 100) is stopped\nSince 21 Dec, 04:05 CET.\nTo see more: homelab autopilot check db')
+    expect(down).to.equal(
+      'db (VM 100) is stopped\nSince 21 Dec, 04:05 CET.\nIf you shut it down on purpose: homelab autopilot stop db',
+    )
     for (const {problem, text, title} of home.messages.filter((message) => !message.title.endsWith('recovered'))) {
       expect(problem, title).to.equal(true)
       const [, ...words] = /homelab ([a-z]+)(?: ([a-z]+))?/.exec(text) ?? []

@@ -179,8 +179,10 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const {autopilot} = this
     const {catalog, settings, state} = autopilot
     const target = primaryTarget(settings, service)
+    const unfinished = unfinishedRestore(autopilot, service)
+    const obstacle = unfinished === undefined ? unfinishedUpdate(autopilot, service) : 'a restore is unfinished'
+    const stopWarning = await autopilot.drivers.source(service).startLeftStopped?.(obstacle)
     return safeTry(async function* () {
-      const unfinished = unfinishedRestore(autopilot, service)
       if (unfinished !== undefined && !force) return err(unfinishedRestoreFailure(service.name, unfinished))
       state.closeRestores(service.name, run)
       await scanBeforeBackup(autopilot, target, batch)
@@ -191,7 +193,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
       const isResumed = before.state !== 'planned'
-      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed}))
+      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed, stopWarning}))
       const {receipt} = made
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
       if (made.cleanupFailure !== undefined)
@@ -209,7 +211,9 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         ...(leftOut.length > 0 && {leftOut}),
       }
       return ok(withMaintenance(autopilot, result, maintenance))
-    })
+    }).mapErr((failed) =>
+      stopWarning === undefined ? failed : {...failed, message: `${failed.message}; ${stopWarning}`},
+    )
   }
 }
 
@@ -230,6 +234,14 @@ function withMaintenance({catalog}: Autopilot, result: ServiceResult, maintenanc
   }
 }
 
+interface BackupRequest {
+  readonly run: string
+  readonly force: boolean
+  readonly isResumed: boolean
+  /** Names the containers that an earlier backup has left stopped. */
+  readonly stopWarning: string | undefined
+}
+
 interface NewBackup {
   readonly receipt: Receipt
   readonly cleanupFailure?: Failure | undefined
@@ -239,7 +251,7 @@ interface NewBackup {
 function makeBackup(
   autopilot: Autopilot,
   target: BackupTarget,
-  {force, isResumed, run}: {readonly run: string; readonly force: boolean; readonly isResumed: boolean},
+  {force, isResumed, run, stopWarning}: BackupRequest,
 ): ResultAsync<NewBackup, Failure> {
   const {catalog, drivers, settings, state, timing} = autopilot
   const {service} = target
@@ -253,7 +265,8 @@ function makeBackup(
 
   const stored = storeReplica(autopilot, target, {label, options}, (upload) =>
     safeTry(async function* () {
-      const captured = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
+      const read = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
+      const captured = stopWarning === undefined ? read : {...read, warnings: [stopWarning, ...read.warnings]}
       const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
       const scope = {service: service.name, codes: CONTENT_FINDINGS}
       const changes = reconcile(catalog.findings(service.name), scope, findings, timing.now())
@@ -306,6 +319,13 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
   return [service, ...servicesSharingFiles(service, settings.services)]
     .flatMap(({name}) => state.openRestores(name))
     .find(({result}) => result?.inPlace === true)
+}
+
+/** Returns the reason not to start a service whose last update or rollback has not ended. */
+function unfinishedUpdate({state}: Autopilot, {name}: ServiceSettings): string | undefined {
+  const steps = [state.lastStep(name, 'update'), state.lastStep(name, 'rollback')]
+  const isOpen = steps.some((step) => step?.state === 'started' || step?.outcome === 'unknown')
+  return isOpen ? 'an update is unfinished' : undefined
 }
 
 /**

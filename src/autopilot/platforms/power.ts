@@ -2,6 +2,7 @@ import type {Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import type {PowerChange} from '../core/drivers/hypervisor.js'
+import {StoppedContainers} from './files/stopped-containers.js'
 import {kindOf} from './service-kinds.js'
 import {inDependencyOrder} from '../core/settings/drill.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -44,6 +45,8 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
     const {kind} = this
     const {name, type} = service
     const {state} = this.autopilot
+    // The next backup must not undo this stop.
+    if (kind === 'stop') new StoppedContainers(service, this.autopilot).clear()
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
       fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))
     // Even after a start that failed, the service is meant to run.

@@ -32,6 +32,12 @@ export interface Capturer {
    */
   databases?(): ResultAsync<readonly DatabasePlan[], Failure>
   /**
+   * Starts the containers that an interrupted backup has left stopped, unless someone has started them or used
+   * `autopilot stop` since. Never fails: returns a warning if they stay stopped, and the next call tries again.
+   * @param obstacle a reason to report them instead
+   */
+  startLeftStopped?(obstacle: string | undefined): Promise<string | undefined>
+  /**
    * Prepares a service's data for a backup, and passes the data to `use`. Preparing includes running hooks, dumping
    * databases and pausing the service. Always cleans up afterwards. May call `use` again if files changed meanwhile.
    */

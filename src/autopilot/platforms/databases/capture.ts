@@ -10,7 +10,7 @@ import {captureSqlite, checkIdleSqlite, reportHiddenWals} from './capture-sqlite
 import {withSession} from './connect.js'
 import {writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
-import {interruptionOf, whileInterrupted} from './interruption.js'
+import {interruptionOf, whileInterrupted, type InterruptionOptions} from './interruption.js'
 import {engineOf} from './list.js'
 import {remedyFor, type DatabaseCapture, type Stage} from './outcome.js'
 
@@ -28,11 +28,9 @@ for path; do
   printf '%s\\0' "$path"
 done`
 
-interface CaptureOptions {
+interface CaptureOptions extends InterruptionOptions {
   /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */
   readonly previous: readonly Component[] | undefined
-  /** Called if a container or systemd unit was paused or stopped for the backup, and may not be running again. */
-  readonly onNotResumed: (failed: Failure) => void
 }
 
 /**
@@ -156,7 +154,7 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Databas
 function captureDuringInterruption(
   outcomes: readonly DatabaseCapture[],
   stage: Stage,
-  {onNotResumed}: CaptureOptions,
+  options: CaptureOptions,
 ): ResultAsync<DatabaseCapture[], Failure> {
   const {folder, host, service} = stage
   return safeTry(async function* () {
@@ -172,9 +170,7 @@ function captureDuringInterruption(
     if (interruption === undefined || reachable.length === 0) return ok([])
     const files = reachable.flatMap(({database}) => filesOf(database))
     yield* host.run(READ_AHEAD, {args: files})
-    const copied = await whileInterrupted(interruption, host, onNotResumed, () =>
-      host.run(COPY, {args: [folder, ...files]}),
-    )
+    const copied = await whileInterrupted(interruption, host, options, () => host.run(COPY, {args: [folder, ...files]}))
     if (copied.isErr()) {
       const removed = await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
       warnOnFailure(removed, `delete the incomplete copies in ${folder}`, host.programs)

@@ -30,6 +30,18 @@ export interface Interruption {
   readonly limitSeconds?: number
 }
 
+/** Remembers the IDs of stopped containers, because the script that starts them does not survive a power cut. */
+export interface StopRecord {
+  add(ids: readonly string[]): Promise<void>
+  remove(ids: readonly string[]): void
+}
+
+export interface InterruptionOptions {
+  readonly stops: StopRecord
+  /** Called if the programs might still be paused or stopped. */
+  readonly onNotResumed: (failed: Failure) => void
+}
+
 /**
  * Finds the containers or systemd unit to pause or stop while database files are copied. Returns undefined if the
  * service's settings forbid that, or if no program is known to write to the files.
@@ -53,12 +65,11 @@ export function interruptionOf(
  * Pauses or stops programs while `work` runs. A script on their host suspends them, and resumes them when its stdin
  * closes. That way, they resume even if the autopilot is killed or the connection breaks. Fails if they were resumed
  * before `work` finished.
- * @param onNotResumed called if the programs might still be paused or stopped
  */
 export function whileInterrupted<T>(
   {consistency, kind, limitSeconds, targets}: Interruption,
   {host, programs}: Shell,
-  onNotResumed: (failed: Failure) => void,
+  {onNotResumed, stops}: InterruptionOptions,
   work: () => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const [interrupt, resume] = COMMANDS[consistency][kind]
@@ -73,6 +84,8 @@ ${wait} && echo held
 ${resume} >/dev/null`
 
   async function run(): Promise<Result<T, Failure>> {
+    const stopsContainers = consistency === 'stop' && kind === 'containers'
+    if (stopsContainers) await stops.add(targets)
     // In a process group of its own, the script survives a signal to the autopilot's whole group. ssh needs the terminal.
     const program = {command: 'sh', args: ['-c', script, 'sh', ...targets], host, withoutTerminal: host === undefined}
     const running = programs.uninterruptible().start(program)
@@ -88,6 +101,7 @@ ${resume} >/dev/null`
     const failed = failureOfProgram({command: kind === 'unit' ? 'systemctl' : 'docker', args: [], host}, await ended)
     if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
     if (failed !== undefined) onNotResumed(failed)
+    else if (stopsContainers) stops.remove(targets)
     if (result.isErr() || output.text().includes('held')) return result
     return fail(
       'task-failed',

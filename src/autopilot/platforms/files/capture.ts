@@ -20,6 +20,7 @@ import {checkPaths} from './paths.js'
 import {rootComponents, type Roots} from './roots.js'
 import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
+import {StoppedContainers} from './stopped-containers.js'
 import {removeLeftovers} from './temporary.js'
 import {checkReadable, withUnreadable} from './unreadable.js'
 
@@ -32,6 +33,7 @@ type Use<T> = (payload: Payload) => ResultAsync<T, Failure>
  */
 export function fileCapturer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Capturer {
   const {programs} = autopilot
+  const stops = new StoppedContainers(service, autopilot)
 
   function capture<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
     return safeTry(async function* () {
@@ -59,7 +61,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         components: databases,
         value: {moved = [], ...read},
         ...cleanup
-      } = yield* withDatabases(sources, {previous, run}, (overlay) =>
+      } = yield* withDatabases(sources, {previous, run, stops}, (overlay) =>
         offer(run, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
       )
       const warnings = (await files.warnings?.(service, programs)) ?? []
@@ -115,6 +117,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       programs,
       folder: `${overlay.folder}.changes`,
       containers: containers && (() => containers(service, programs)),
+      stops,
       onPause: () => autopilot.state.addPhase(run, service.name, PAUSE_PHASE),
     }
     return safeTry(async function* () {
@@ -141,6 +144,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 
   return {
     check: () => new ResultAsync(files.paths(service, programs)).map(() => undefined),
+    startLeftStopped: (obstacle) => stops.start(obstacle),
     whyNoFileSet: limitation,
     ...(files.write === undefined && files.hasDiskImages !== true && {databases}),
     capture,

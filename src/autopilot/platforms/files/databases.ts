@@ -10,7 +10,7 @@ import {databaseComponents, manifestOf, replacedFiles} from '../databases/compon
 import {writersOf, type Writer} from '../databases/containers.js'
 import {findDatabases} from '../databases/detect.js'
 import type {Database} from '../databases/engine.js'
-import {interruptionOf, whileInterrupted} from '../databases/interruption.js'
+import {interruptionOf, whileInterrupted, type StopRecord} from '../databases/interruption.js'
 import {MANIFEST} from '../databases/manifest.js'
 import type {DatabaseCapture, Stage} from '../databases/outcome.js'
 import {planDatabases} from '../databases/plan.js'
@@ -57,7 +57,11 @@ export function databasePlans(sources: Sources): ResultAsync<DatabasePlan[], Fai
  */
 export function withDatabases<T>(
   sources: Sources,
-  {previous, run}: {readonly previous: readonly Component[] | undefined; readonly run: string},
+  {
+    previous,
+    run,
+    stops,
+  }: {readonly previous: readonly Component[] | undefined; readonly run: string; readonly stops: StopRecord},
   use: (overlay: Overlay) => ResultAsync<T, Failure>,
 ): ResultAsync<Omit<Captured<T>, 'warnings'>, Failure> {
   const {files, programs, selection, service} = sources
@@ -69,7 +73,7 @@ export function withDatabases<T>(
   function captureAndUse(databases: readonly Database[], description: ReadonlyMap<string, string>) {
     return safeTry(async function* () {
       yield* host.run(NEW_STAGE, {args: [stage.folder]})
-      const outcomes = yield* captureDatabases(databases, stage, {previous, onNotResumed})
+      const outcomes = yield* captureDatabases(databases, stage, {previous, onNotResumed, stops})
       const overlay = yield* overlayOf(outcomes, description, stage)
       const judge = yield* watchFiles(outcomes, stage)
       const value = yield* databases.length === 0 ? read(overlay) : use(overlay)
@@ -92,7 +96,7 @@ export function withDatabases<T>(
       const interruption = interruptionOf(service, writers)
       return interruption === undefined
         ? use(overlay)
-        : whileInterrupted(interruption, host, onNotResumed, () => use(overlay))
+        : whileInterrupted(interruption, host, {onNotResumed, stops}, () => use(overlay))
     })
   }
 

@@ -5,10 +5,12 @@ import {shellLine} from '../../../domain/text/shell-words.js'
 import {problemOf} from '../../backup/catalog/verdict.js'
 import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {Component} from '../../core/settings/component.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget} from '../../core/settings/target.js'
 import type {Context} from './in-place/steps.js'
 import {mountPointsIn} from './in-place/survey.js'
@@ -52,27 +54,43 @@ export function checkUsualDisks(
 ): ResultAsync<void, Failure> {
   const {allowsOtherDisk, backup, missing, part, undo} = request
   if (allowsOtherDisk || undo !== undefined) return okAsync()
-  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
-  const usual = known.find((other) => problemOf(other) === undefined) ?? backup
   const chosen = missing ?? [part?.path ?? '/']
   const isWritten = ({name}: Component): boolean =>
     (roots.length === 0 || roots.some((root) => isWithin(name, root))) &&
     chosen.some((path) => isWithin(path, name) || isWithin(name, path))
-  const {components = []} = usual
-  const mounted = components.filter((component) => component.mountPoint !== undefined && isWritten(component))
-  if (mounted.length === 0) return okAsync()
+  return findMissingDisk(autopilot, service, isWritten, backup).andThen((found) => {
+    if (found === undefined) return ok()
+    const {disk, mountPoint, name} = found
+    return fail('refused', `cannot restore ${quotedPath(name)}: its disk is not mounted on ${quotedPath(disk)}`, {
+      hint: `Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,
+    })
+  })
+}
+
+/**
+ * Finds a source that is on `mountPoint` instead of its usual `disk`. Passes on the failures of `Programs.run`.
+ * @param fallback tells the usual disks if every known backup has a problem. Default: the newest backup.
+ */
+export function findMissingDisk(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  isSelected: (component: Component) => boolean = () => true,
+  fallback?: RestoreRequest['backup'],
+): ResultAsync<{name: string; disk: string; mountPoint: string} | undefined, Failure> {
+  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+  const usual = known.find((other) => problemOf(other) === undefined) ?? fallback ?? known[0]
+  const mounted =
+    usual?.components?.filter((component) => component.mountPoint !== undefined && isSelected(component)) ?? []
+  if (mounted.length === 0) return okAsync(undefined)
 
   const names = mounted.map(({name}) => name)
-  return locateMounts(names, service.host, autopilot.programs).andThen((locations) => {
+  return locateMounts(names, service.host, autopilot.programs).map((locations) => {
     for (const {mountPoint: disk = '/', name} of mounted) {
       const {mountPoint = '/', realPath} = locations.get(name)!
-      if (!isWithin(realPath, disk) || isWithin(mountPoint, disk)) continue
-      return fail('refused', `cannot restore ${quotedPath(name)}: its disk is not mounted on ${quotedPath(disk)}`, {
-        hint: `Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,
-      })
+      if (isWithin(realPath, disk) && !isWithin(mountPoint, disk)) return {name, disk, mountPoint}
     }
 
-    return ok()
+    return undefined
   })
 }
 

@@ -9,7 +9,7 @@ import type {Programs} from '../../../core/programs/program.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {writableMounts, writersOf} from '../../databases/containers.js'
-import {interruptionOf, whileInterrupted, type Interruption} from '../../databases/interruption.js'
+import {interruptionOf, whileInterrupted, type Interruption, type StopRecord} from '../../databases/interruption.js'
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
@@ -57,6 +57,7 @@ interface BusyFiles {
   readonly containers: (() => ResultAsync<readonly string[], Failure>) | undefined
   /** Called before each pause, so that monitoring does not report it. */
   readonly onPause: () => void
+  readonly stops: StopRecord
   readonly programs: Programs
 }
 
@@ -241,7 +242,7 @@ class ConsistentReader {
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
     const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.#copy(before, limited))
-    return await whileInterrupted(pause, host, onNotResumed, () => new ResultAsync(copy()))
+    return await whileInterrupted(pause, host, {onNotResumed, stops: this.files.stops}, () => new ResultAsync(copy()))
   }
 
   #copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {

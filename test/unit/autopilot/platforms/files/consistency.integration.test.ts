@@ -22,6 +22,8 @@ import {fileService} from '../../../../helpers/autopilot/file-capture.js'
 
 type Contents = Record<string, string>
 
+const stops = {async add() {}, remove() {}}
+
 describe('reading files that keep changing', function () {
   this.timeout(120_000)
   let home: string
@@ -97,7 +99,7 @@ esac`
     const folder = `${home}/copies`
     const containers = hasContainers ? () => okAsync(['own']) : undefined
     const onPause = () => void announcedPauses++
-    const files = {service, selection: packed, payload, programs, folder, containers, onPause}
+    const files = {service, selection: packed, payload, programs, folder, containers, onPause, stops}
     let uploads = 0
     isDirect = []
     announcedPauses = 0
@@ -254,7 +256,7 @@ esac`
 import {whileInterrupted} from '${sources}/platforms/databases/interruption.js'
 import {Shell} from '${sources}/platforms/databases/shell.js'
 const pause = {consistency: 'pause', kind: 'containers', targets: ['own']}
-await whileInterrupted(pause, new Shell(new Programs(process.env)), () => {}, () => process.kill(0, 'SIGKILL'))`
+await whileInterrupted(pause, new Shell(new Programs(process.env)), {}, () => process.kill(0, 'SIGKILL'))`
     const env = {...process.env, PATH: `${home}/bin:${process.env['PATH']}`}
     const args = ['--import=tsx', '--input-type=module', '--eval', script]
     const autopilot = spawn(process.execPath, args, {detached: true, env, stdio: 'ignore'})
@@ -267,7 +269,9 @@ await whileInterrupted(pause, new Shell(new Programs(process.env)), () => {}, ()
     const host = new Shell(programs, undefined, undefined)
     const pause = {consistency: 'pause', kind: 'containers', targets: ['own'], limitSeconds: 1} as const
     const copyUntilResumed = () => host.run(`until grep -q unpause ${home}/calls; do sleep 0.1; done`)
-    const {message} = await failed(whileInterrupted(pause, host, () => expect.fail(), copyUntilResumed))
+    const {message} = await failed(
+      whileInterrupted(pause, host, {onNotResumed: () => expect.fail(), stops}, copyUntilResumed),
+    )
     expect(message).to.include('resumed before')
   })
 })

@@ -22,7 +22,7 @@ const ROUTES = [
       'Each service in the API response has the same fields as in `homelab autopilot status --json`. As in the commands, ISO 8601 times have whole seconds, and the time of a backup or copy is named `createdAt`. The table lists the most important fields.',
       fields([
         ['name', 'Name of the service.'],
-        ['state', 'Overall state: `ok`, `problem` or `unknown`.'],
+        ['state', 'Overall state: `ok`, `pending` (no backup yet), `problem` or `unknown`.'],
         [
           'backup',
           'State of the backups: `ok`, `stale`, `missing`, `damaged`, `unverified`, `off` (backups are disabled) or `gone` (the guest was deleted).',

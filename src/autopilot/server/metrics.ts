@@ -35,7 +35,7 @@ export const GAUGES = [
   {
     name: 'backup_ok',
     labelNames: ['service'],
-    help: '1 if the state of the service is ok, 0 if it is problem or unknown. Absent if its backups are disabled.',
+    help: '1 if the state of the service is ok, 0 if it is problem or unknown. Absent if it is pending, or its backups are disabled.',
   },
   {
     name: 'copy_ok',
@@ -159,7 +159,7 @@ export class Metrics {
       service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
       backup_ok: services.map(({backup, labels, state}) => [
         labels,
-        backup === 'off' ? undefined : Number(state === 'ok'),
+        backup === 'off' || state === 'pending' ? undefined : Number(state === 'ok'),
       ]),
       copy_ok: services.flatMap((service) =>
         (service.copies ?? []).map((copy): Sample => [

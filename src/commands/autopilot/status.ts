@@ -21,7 +21,7 @@ import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/ba
 export default class AutopilotStatus extends AutopilotCommand {
   static override summary = 'Show the health and latest backup of each service.'
   static override description = [
-    'Checks each backup at the destination where it is stored. A backup that cannot be checked is shown as unverified and counts as a problem. Exits with code 10 if any service has a problem.',
+    'Checks each backup at the destination where it is stored. A backup that cannot be checked is shown as unverified and counts as a problem. Exits with code 10 if any service has a problem, or is pending because it has no backup yet.',
     'Open findings are listed below the table, each with its next step. To close one, use `homelab autopilot ack`.',
     'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine.',
   ].join('\n\n')

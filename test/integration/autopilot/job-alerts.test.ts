@@ -157,7 +157,7 @@ describe('the backup audit in the autopilot', () => {
       expect(exitCode, stderr).to.equal(0)
       services.push(guest('fresh', 'vm', 300))
       expect([...(await watch()), ...(await watch(12 * HOUR))]).to.deep.equal([])
-      expect(states().at(-1)).to.equal('ok')
+      expect(states().at(-1)).to.equal('pending')
       expect(titles([...(await night()), ...(await night())])).to.deep.equal(['backup audit: guests are not backed up'])
       expect(states().at(-1)).to.equal('problem')
     })

@@ -112,7 +112,9 @@ async function observe(lab: StateLab, when: string): Promise<Observation> {
   expect(exitCode, label).to.equal(troubled.length === 0 ? 0 : EXIT_CODES['check-failed'])
   expect(statesOf(api), label).to.have.members(statesOf(services))
   expect(metrics.match(/^homelab_backup_ok.*/gm), label).to.have.members(
-    services.map(({name, state}) => `homelab_backup_ok{service="${name}"} ${Number(state === 'ok')}`),
+    services
+      .filter(({state}) => state !== 'pending')
+      .map(({name, state}) => `homelab_backup_ok{service="${name}"} ${Number(state === 'ok')}`),
   )
   if (troubled.length > 0) expect(headline, label).to.contain(`${tone}: ${troubled.length} of ${services.length} `)
   else expect(headline, label).to.match(services.some(({findings}) => findings) ? /^warn: .* to review/ : /^good: All/)
@@ -171,7 +173,10 @@ function disagreements({audit, services, when}: Observation, withAutopilot: Obse
     if (codes.includes('node-offline') && service.state !== 'ok' && twin.state !== 'ok') return []
     const others = []
     if (answerOf(twin) !== answerOf(service)) others.push(`autopilot: ${explained(twin)}`)
-    if ((state === 'warning' ? 'ok' : state) !== service.state) others.push(`audit: ${state} [${codes.join(' ')}]`)
+    // The audit only warns about a new guest without a backup.
+    const withWarning = service.backup === 'missing' ? 'pending' : 'ok'
+    if ((state === 'warning' ? withWarning : state) !== service.state)
+      others.push(`audit: ${state} [${codes.join(' ')}]`)
     return others.map((other) => `${service.name} ${when}: job: ${explained(service)} | ${other}`)
   })
 }
@@ -182,7 +187,9 @@ describe('one state, whoever makes the backups', () => {
     full: {incidents: INCIDENTS.length, seeds: [1, 2, 3, 4, 5]},
   })
   const seen = new Set<string>()
-  after('the histories lead to every state', () => expect([...seen]).to.have.members(['ok', 'problem', 'unknown']))
+  after('the histories lead to different states', () =>
+    expect([...seen]).to.include.members(['ok', 'problem', 'unknown']),
+  )
 
   for (const seed of seeds) {
     it(`a Proxmox job, the autopilot and the audit agree on a random history (seed ${seed})`, async () => {

@@ -32,8 +32,11 @@ export interface ServiceStatus {
   /** Current name of a guest that was renamed. */
   readonly guest?: string
   readonly type: string
-  /** The overall state of the service. `unknown` means that a check could not run. */
-  readonly state: 'ok' | 'problem' | 'unknown'
+  /**
+   * The overall state of the service. `unknown` means that a check could not run. `pending` means that nothing has
+   * failed, but the first backup has not been made yet.
+   */
+  readonly state: 'ok' | 'pending' | 'problem' | 'unknown'
   readonly evidence: readonly Evidence[]
   /**
    * The backup state of the service. `off` means that backups are disabled. `gone` means that the guest was deleted,
@@ -164,12 +167,11 @@ export function serviceStatus(
     const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unverified')?.problem
     const mayWait = !isOwn || findings.some(({audit}) => audit?.code === 'first-backup-pending')
     const isProblem = problems.length > 0 || (backup === 'missing' && !mayWait) || backup === 'stale'
-    const isCertain = doubt === undefined ? 'ok' : 'unknown'
 
     return {
       name,
       type,
-      state: isProblem ? 'problem' : isCertain,
+      state: isProblem ? 'problem' : stateWithoutProblem(backup, doubt),
       backup,
       evidence: [
         ...(isBackedUp ? evidenceOf(view, primary, stored) : []),
@@ -197,6 +199,11 @@ export function serviceStatus(
       }),
     }
   })
+}
+
+function stateWithoutProblem(backup: ServiceStatus['backup'], doubt: string | undefined): ServiceStatus['state'] {
+  if (doubt !== undefined) return 'unknown'
+  return backup === 'missing' ? 'pending' : 'ok'
 }
 
 /** Returns the results that still count for a service and its external URL, and the health state to show. */

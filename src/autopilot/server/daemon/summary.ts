@@ -2,14 +2,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {countsAsProblem} from '../../backup/catalog/findings.js'
-import {
-  backupVerdict,
-  copyVerdict,
-  hasBackups,
-  needsAttention,
-  serviceStatus,
-  type ServiceStatus,
-} from '../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {FileHistory} from '../../backup/changes/files.js'
 import {nextStep, type GoodNews} from '../../core/alert.js'
 import {allCopyTargets} from '../../backup/copy.js'
@@ -138,7 +131,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
   )
   const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
   const withoutFinding = services
-    .filter(needsAttention)
+    .filter((status) => status.state === 'problem' || status.state === 'unknown')
     .filter(
       ({findings = [], problem}) =>
         !findings.some((finding) => countsAsProblem(finding) && finding.message === problem),

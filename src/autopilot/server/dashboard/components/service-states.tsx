@@ -26,7 +26,7 @@ export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
  */
 export function overallTone({backup, findings = [], health, power, run, state}: ServiceView): Tone {
   if (state === 'problem') return 'bad'
-  if (state === 'unknown' || findings.length > 0) return 'warn'
+  if (state !== 'ok' || findings.length > 0) return 'warn'
   if (run !== undefined) return 'busy'
   if (power === 'stopped') return 'stopped'
   const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
@@ -44,6 +44,7 @@ export function HealthState({service}: Pick<StateProps, 'service'>) {
 }
 
 export function BackupState({clock, service}: StateProps) {
+  if (service.run === undefined && service.state === 'pending') return <State tone="warn">pending</State>
   if (service.run === undefined)
     return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
   return (

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {StateLab} from './state-lab.js'
+import {StateLab, VMIDS} from './state-lab.js'
 
 for (const owner of ['job', 'autopilot'] as const) {
   describe(`the status of guests that the ${owner} backs up`, () => {
@@ -26,6 +26,15 @@ for (const owner of ['job', 'autopilot'] as const) {
 
       await lab.night()
       expect(await statusOf('blog')).to.include({state: 'ok'})
+    })
+
+    it('status drops a warning as soon as it is fixed', async () => {
+      const config = `/nodes/pve1/qemu/${VMIDS.wiki}/config`
+      await lab.post(config, {scsi2: 'local-lvm:4,backup=0'})
+      await lab.night()
+      expect(JSON.stringify(await statusOf('wiki'))).to.contain('disk-excluded')
+      await lab.run('proxmox', 'vm', 'disk', 'set', 'wiki', 'scsi2', '--backup')
+      expect(JSON.stringify(await statusOf('wiki'))).not.to.contain('disk-excluded')
     })
   })
 }

@@ -57,7 +57,7 @@ const SCHEDULER = 'root@pam'
  * job has ended or should have started, if jobs, settings, backups, tests or the cluster have changed, or if the last
  * audit is old. Otherwise sends three requests. Never fails: if the cluster does not answer, the recorded findings stay,
  * and the guests of jobs become unknown.
- * @param isAsked true if somebody waits for the result. It is then at most an hour old, and problems are checked again.
+ * @param isAsked true if somebody waits for the result. It is then at most an hour old, and findings are checked again.
  */
 export async function auditIfDue(autopilot: Autopilot, {isAsked = false} = {}): Promise<void> {
   const {settings, signal, state} = autopilot
@@ -115,7 +115,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   // During a run, the list of backups changes with every guest.
   const hasEvidence = (isGapOver || !allBackups.some(isRunning)) && evidenceOf(autopilot, resources) !== last?.evidence
   const isOld = now >= (last?.dueAt ?? 0) || isInFuture(auditedAt, now)
-  const isWanted = isAsked && (last?.needsRecheck === true || now - auditedAt >= RECHECK_MS)
+  const isWanted = isAsked && (last?.needsRecheck === true || mayBeFixed(autopilot) || now - auditedAt >= RECHECK_MS)
   if (!hasNews && !hasEvidence && !isOld && !isWanted && inputs === last?.inputs) return ok()
 
   // The scans tell which guests the autopilot backs up itself.
@@ -142,6 +142,11 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
     })
   })
   return ok()
+}
+
+/** True if a finding is open whose fix the poll may not see, such as a changed disk option. It does see a first backup. */
+function mayBeFixed({catalog}: Autopilot): boolean {
+  return catalog.openFindings().some(({audit}) => audit !== undefined && audit.code !== 'first-backup-pending')
 }
 
 function guestTargets({settings}: Autopilot): BackupTarget[] {

@@ -36,5 +36,15 @@ for (const owner of ['job', 'autopilot'] as const) {
       await lab.run('proxmox', 'vm', 'disk', 'set', 'wiki', 'scsi2', '--backup')
       expect(JSON.stringify(await statusOf('wiki'))).not.to.contain('disk-excluded')
     })
+
+    for (const topic of ['proxmox', 'autopilot']) {
+      it(`the first backup ends the note that "${topic} backup test" found none`, async () => {
+        await createBlog()
+        await lab.run(topic, 'backup', 'test', 'blog')
+        expect(await statusOf('blog')).to.include({testResult: 'skipped'})
+        await lab.night()
+        expect(await statusOf('blog')).not.to.have.any.keys('testResult', 'notTestable')
+      })
+    }
   })
 }

@@ -15,7 +15,14 @@ import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {lastChange, unstartedUpdate} from './update-status.js'
 import {problemOf} from './verdict.js'
-import {hasPassed, testHistory, type ServiceTest, type ServiceTestResult, type TestView} from './test-outcome.js'
+import {
+  hasPassed,
+  isObsoleteSkip,
+  testHistory,
+  type ServiceTest,
+  type ServiceTestResult,
+  type TestView,
+} from './test-outcome.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
@@ -178,7 +185,7 @@ export function serviceStatus(
         ...copied.flatMap(({status, target}) => evidenceOf(view, target, status)),
         ...(health ? [{what: `health checks: ${health.state}`, at: iso(health.checkedAt)}] : []),
       ],
-      ...testStatus(current, latest),
+      ...testStatus(current, latest, savedAt),
       ...defined({
         leftOut: nonEmpty([...excluded, ...unsaved]),
         warnings: nonEmpty(stored.newest?.warnings ?? []),
@@ -324,9 +331,15 @@ function testProblem(service: string, {backup, reason}: ServiceTest): string {
   return `the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
 }
 
-function testStatus(current: ServiceTest | undefined, latest: ServiceTest | undefined): Partial<ServiceStatus> {
-  if (current === undefined) return {}
-  const obstacle = [latest, current].find((test) => test?.result !== 'failed' && !hasPassed(test))
+function testStatus(
+  current: ServiceTest | undefined,
+  latest: ServiceTest | undefined,
+  savedAt: number | undefined,
+): Partial<ServiceStatus> {
+  if (current === undefined || isObsoleteSkip(current, savedAt)) return {}
+  const obstacle = [latest, current].find(
+    (test) => test !== undefined && test.result !== 'failed' && !hasPassed(test) && !isObsoleteSkip(test, savedAt),
+  )
   const otherwise = obstacle === undefined ? 'ok' : 'not-testable'
   return defined({
     testResult: current.result,

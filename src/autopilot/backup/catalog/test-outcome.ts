@@ -3,7 +3,7 @@ import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {GuestRef} from '../../../domain/guest.js'
 import {currentTest, type TestRecord} from '../../../domain/restore-test/recorded.js'
-import type {BackupTest, TestResult} from '../../../domain/restore-test/result.js'
+import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 import type {CatalogView} from './target-status.js'
@@ -65,6 +65,18 @@ export interface TestView extends CatalogView {
 
 export function hasPassed(test: Pick<ServiceTest, 'result'> | undefined): boolean {
   return test?.result === 'booted' || test?.result === 'restored'
+}
+
+/**
+ * True if a test was skipped because it had no backup to test, and the service has one now.
+ * @param savedAt time of the newest backup, in ms since 1970
+ */
+export function isObsoleteSkip(test: ServiceTest, savedAt: number | undefined): boolean {
+  if (test.result !== 'skipped' || test.backup !== undefined || savedAt === undefined) return false
+  // A backup is dated by its start, so one that was running during the test looks older than the test.
+  if (test.reason === NO_BACKUP) return true
+  const hadNoBackup = test.step === undefined || test.step.result?.kind === 'not-found'
+  return hadNoBackup && savedAt >= Date.parse(test.testedAt)
 }
 
 /**

@@ -9,6 +9,7 @@ import {isOver, type StoredNotification, type Subject, type SubjectChange} from 
 import type {Autopilot} from '../core/autopilot.js'
 import {nextStep, type Alert, type ProblemAlert} from '../core/alert.js'
 import {damageOf, isLockId} from '../core/causes.js'
+import {nameOf, recipientOf} from './channel-failures.js'
 import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
@@ -296,7 +297,7 @@ export class Outbox {
   }
 
   /** Reports the failure or recovery of a notification channel through the other channels. */
-  private reportChannel(channel: Channel, failed: Failure | undefined): void {
+  reportChannel(channel: Channel, failed?: Failure): void {
     const {state, timing} = this.autopilot
     const since = timing.now() - BUSY_MS
     const isOverdue = state.messages
@@ -324,10 +325,6 @@ export class Outbox {
     return kind === 'unreachable' && this.autopilot.state.messages.isOpen('health', monitored('internet').name)
   }
 }
-
-/** Returns the name under which a notification channel's own failures are reported and stored. */
-const nameOf = ({name}: Channel): string => `channel ${name}`
-const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
 /**
  * Returns the current time, but at least 1 ms after the previous alert event, so that events stay in order. If the

@@ -1,3 +1,6 @@
+import {once} from 'node:events'
+import http from 'node:http'
+import type {AddressInfo} from 'node:net'
 import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {StateLab, VMIDS} from './state-lab.js'
@@ -48,3 +51,36 @@ for (const owner of ['job', 'autopilot'] as const) {
     }
   })
 }
+
+describe('the status of undelivered alerts', () => {
+  let lab: StateLab
+  let httpStatus = 200
+  const server = http.createServer((_request, response) => response.writeHead(httpStatus, {Connection: 'close'}).end())
+  before(async () => {
+    lab = await StateLab.start('job')
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+    await lab.setUp({notifications: [{type: 'webhook', name: 'phone', url, on: ['summary']}]})
+  })
+  after(async () => {
+    server.close()
+    await lab.stop()
+  })
+
+  it('a channel that answers 401 is a warning until a test message arrives', async () => {
+    httpStatus = 401
+    await lab.run('autopilot', 'notify', '--summary')
+    // The message leaves the queue after 72 hours.
+    for (let day = 0; day < 4; day++) await lab.night()
+    await lab.run('autopilot', 'notify', 'phone')
+    const failing = await lab.outputs()
+    expect(failing).to.include({exitCode: 0, headline: 'warn: Your infrastructure needs attention'})
+    expect(failing.services[0]!.alertWarnings?.[0]).to.match(/401.*homelab autopilot notify phone$/)
+
+    httpStatus = 200
+    await lab.run('autopilot', 'notify', 'phone')
+    const working = await lab.outputs()
+    expect(working.services[0]).not.to.have.property('alertWarnings')
+    expect(working.headline).to.match(/^good/)
+  })
+})

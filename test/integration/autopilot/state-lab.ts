@@ -67,11 +67,12 @@ export class StateLab {
   }
 
   /** Schedules the backups, and makes the first ones. */
-  async setUp(): Promise<void> {
+  async setUp(more: object = {}): Promise<void> {
     const settings = {
       timezone: await this.#timeZone(),
       guests: 'all',
       backup: {storage: 'nas', schedule: SCHEDULE, retention: {keep_daily: 7}},
+      ...more,
     }
     this.#folder.write('homelab-autopilot.yaml', JSON.stringify(settings))
     // The history must not depend on the time or the weekday at which the test runs.

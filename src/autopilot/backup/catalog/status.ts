@@ -24,6 +24,7 @@ import {
   type TestView,
 } from './test-outcome.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
+import {channelWarnings} from '../../notifications/channel-failures.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
 
@@ -81,6 +82,8 @@ export interface ServiceStatus {
   readonly checkedAt?: string
   /** The certificates that expire within their `certificate_days`. They do not affect `state`. */
   readonly certificateWarnings?: readonly string[]
+  /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
+  readonly alertWarnings?: readonly string[]
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
   /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
@@ -128,6 +131,7 @@ export function serviceStatus(
   const allFindings = catalog.openFindings()
   const recorded = view.testRecord?.list()
   const certificates = [...checked.values()].filter(({kind}) => kind === 'certificate')
+  const alertWarnings = nonEmpty(channelWarnings(state, settings.channels))
   return settings.services.map((service) => {
     const {name, type} = service
     const isBackedUp = service.backup || service.isGone === true
@@ -199,6 +203,7 @@ export function serviceStatus(
         health: healthState,
         checkedAt: health && iso(health.checkedAt),
         certificateWarnings: nonEmpty(ownCertificates.flatMap(({problem}) => problem ?? [])),
+        alertWarnings,
         guest: service.guestName,
         problem: problems[0] ?? doubt,
         backupDoubt: problems.length > 0 ? backupDoubt : undefined,

@@ -50,6 +50,7 @@ export function statusNotes(
   return [
     ...openFindingLines(services, shown),
     ...others,
+    ...(services[0]?.alertWarnings ?? []).map((text) => `warning: ${text}`),
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
     ...downGuestLines(services),
     ...notTestableLines(services),
@@ -189,8 +190,8 @@ export function problemText({backupDoubt, problem = ''}: ServiceStatus): string 
 }
 
 /** Returns the STATE column of `autopilot status`, such as `ok (1 warning)`. */
-export function stateText({findings, state}: ServiceStatus): string {
-  const counts = findingCounts(findings)
+export function stateText({alertWarnings = [], findings = [], state}: ServiceStatus): string {
+  const counts = findingCounts([...findings, ...alertWarnings.map(() => ({severity: 'warning'}) as const)])
   return counts.length === 0 ? state : `${state} (${counts.join(', ')})`
 }
 

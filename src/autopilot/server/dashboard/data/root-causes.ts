@@ -34,8 +34,19 @@ export function rootCauses(
   const causes = [...outages(services, infrastructure), ...offlineCopies(services, offline)]
   const explained = new Set(causes.flatMap((cause) => cause.explained))
   const shared = sharedProblems(services.filter(({name}) => !explained.has(name)))
-  const all = [...causes, ...shared, ...singleOutages(services, shared)]
+  const all = [...causes, ...shared, ...singleOutages(services, shared), ...failedChannels(services)]
   return all.sort((a, b) => Number(b.isDown) - Number(a.isDown))
+}
+
+function failedChannels(services: readonly ServiceRow[]): RootCause[] {
+  const warnings = services[0]?.alertWarnings ?? []
+  return warnings.map((detail) => ({
+    title: 'An alert channel is failing',
+    detail,
+    isDown: false,
+    affected: [],
+    explained: [],
+  }))
 }
 
 /** Returns the services that are down, unless another entry already names them. */

@@ -96,7 +96,8 @@ describe('the way back to ok: Proxmox guests', () => {
     async cause() {
       site.configure({fallback_storage: 'nas', root: path.join(site.home.path, 'main')})
       site.home.write('main/_cluster', '')
-      for (let day = 0; day < 3; day++) await night()
+      // In the morning, the run of 03:30 is still in its grace period, and does not count as missed.
+      for (let day = 0; day < 4; day++) await night()
     },
     async follow(advice) {
       fs.rmSync(path.join(site.home.path, 'main/_cluster'))

@@ -385,7 +385,17 @@ function withFailure(progress: StepFailure | undefined, {details = {}, hint, kin
   const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
   const mayBeStale = kind === 'locked' && details['heldBy'] === undefined
   const lockedVmid = mayBeStale && typeof details['vmid'] === 'number' ? details['vmid'] : undefined
-  return defined({...progress, kind, message, hint, ...cause, dockerHost: text('dockerHost'), lockedVmid})
+  return defined({
+    ...progress,
+    kind,
+    message,
+    hint,
+    ...cause,
+    dockerHost: text('dockerHost'),
+    backup: text('backup'),
+    place: text('place'),
+    lockedVmid,
+  })
 }
 
 /** True if a job step is unfinished, or has to be repeated. */

@@ -23,6 +23,9 @@ export interface StepFailure {
   readonly node?: string
   readonly storage?: string
   readonly dependency?: string
+  /** The ID of the backup that failed a restore test, and its destination if it is a copy. */
+  readonly backup?: string
+  readonly place?: string
   /** The address of the host whose Docker daemon was stopped. */
   readonly dockerHost?: string
   /** The guest whose lock caused the failure, unless a running task is known to hold the lock. */

@@ -233,12 +233,13 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       proof = proofOf(test)
     }
 
+    const subject = {backup: backup.id, ...defined({place: backup.place})}
+    if (proof.isErr()) return err({...proof.error, details: {...proof.error.details, ...subject}})
     return proof.map((passed) => ({
       service: name,
       result: (tester ?? sandbox) ? 'booted' : 'restored',
       run,
-      backup: backup.id,
-      ...defined({place: backup.place}),
+      ...subject,
       seconds: stopwatch.seconds,
       phases: stopwatch.phases,
       ...passed,

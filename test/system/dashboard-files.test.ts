@@ -102,6 +102,8 @@ describe('deleted files in the dashboard', () => {
       expect(await page.textContent('.paths')).to.contain(path.join(home, 'photos'))
       await expectUsable(page)
       await follow(link(page, 'Browse files'))
+      await expectUsable(page)
+      await follow(page.getByRole('link', {name: /without the \d+ lost files/}))
       expect(await marks(page)).to.deep.equal(['family/ 1 file deleted', 'trip/ deleted, 12 files', 'cat.jpg deleted'])
       await page.getByLabel('Select trip').press('Space')
       await expectUsable(page)
@@ -116,15 +118,22 @@ describe('deleted files in the dashboard', () => {
     })
   }
 
-  for (const name of ['Restore', 'Restore the held backup']) {
-    it(`the button "${name}" puts back only the lost album`, async () => {
-      loseAlbum()
-      const page = await open({viewport: DESKTOP})
-      await follow(link(page, name).first())
-      await confirm(page)
-      expectOnlyAlbumIsBack()
-    })
-  }
+  it('the button "Restore the held backup" puts back only the lost album', async () => {
+    loseAlbum()
+    const page = await open({viewport: DESKTOP})
+    await follow(link(page, 'Restore the held backup').first())
+    await confirm(page)
+    expectOnlyAlbumIsBack()
+  })
+
+  it('the button "Restore" offers the backup that has the lost album first', async () => {
+    loseAlbum()
+    const page = await open({viewport: DESKTOP})
+    await follow(link(page, 'Restore').first())
+    await follow(link(page, 'Use backup 1'))
+    await confirm(page)
+    expect(ALBUM.map(read)).to.deep.equal(ALBUM)
+  })
 
   it('a restore in place names the files that it would replace or move aside', async () => {
     loseAlbum()

@@ -12,7 +12,8 @@ import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
 import {findPart, type WantedPath} from '../restore/browse/listing.js'
-import {chooseForRestore, heldOffer, type Offer, type Proposal} from '../restore/choice.js'
+import {chooseForRestore, optionsOf, type Choice, type Question} from '../restore/choice.js'
+import {questionTexts} from '../restore/question.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {chooseBackup, copiesOf} from '../backup/lookup.js'
@@ -22,7 +23,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
-import {datedId, dilemmaTexts, heldBefore, heldWarning, prefersOlder, withDate} from './held-backups.js'
+import {askBackup, localDate, newerDataText, withDate} from './backup-question.js'
 import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {FlagValues} from '../../cli/list-command.js'
@@ -56,8 +57,8 @@ interface BackupCommand {
   readonly autopilot: Autopilot
   readonly service: ServiceSettings
   readonly flags: BackupFlags & {readonly path?: string | undefined}
-  /** Returns the command line that repeats this command with another backup, or for only one path. */
-  readonly commandFor?: (backup: Backup, path?: string) => string
+  /** Returns the command line that repeats this command with another backup. */
+  readonly commandFor?: (backup: Backup) => string
 }
 
 export interface RestoreCommand extends BackupCommand {
@@ -67,6 +68,7 @@ export interface RestoreCommand extends BackupCommand {
     readonly path?: string | undefined
     readonly as?: string | undefined
     readonly 'allow-other-disk'?: boolean | undefined
+    readonly 'in-place'?: boolean | undefined
     readonly yes: boolean
     readonly 'dry-run': boolean
   }
@@ -75,7 +77,7 @@ export interface RestoreCommand extends BackupCommand {
 /** Returns the backup selected by the flags, and warns if it is unverified or otherwise doubtful. */
 export async function chosenBackup(context: BackupCommand): Promise<Backup> {
   const {autopilot, command, service} = context
-  return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, requestOf(context))))
+  return withWarnings(context, await command.unwrap(chooseBackup(autopilot, service, requestOf(context))))
 }
 
 function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: string; from?: string} {
@@ -84,94 +86,54 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 }
 
 /**
- * Chooses the backup to restore, and explains the choice. If that backup lacks requested data, the command will exit
- * with `partial`. Ends the command with `usage` if only the user can choose, and cannot be asked.
- * @param heedsNotices false if the caller searches the held backups for lost files itself
+ * Returns the backup to restore, and prints its warnings. If it lacks requested data, or is in doubt with nothing older
+ * to offer, the command will exit with `partial`. Ends the command with `usage` if the user must choose, and cannot be asked.
  */
-export async function backupToRestore(context: RestoreCommand, heedsNotices: boolean): Promise<Proposal> {
+export async function backupToRestore(context: RestoreCommand): Promise<Backup> {
   const {autopilot, command, flags, service} = context
-  const choose = (request: ReturnType<typeof requestOf>, avoidsLosses = false) =>
-    command.unwrap(chooseForRestore(autopilot, service, {...request, avoidsLosses, ...defined({path: flags.path})}))
-  const isExplicit = flags.backup !== undefined || flags.before !== undefined
-  const usesNotices = heedsNotices && !isExplicit
-  // A terminal user is offered each held backup below.
-  const proposal = await choose(requestOf(context), usesNotices && !mayAsk(context) && flags.path === undefined)
-
-  const dilemma = isExplicit ? undefined : proposal.dilemma
-  let older = dilemma !== undefined && (await decide(context, proposal.backup, dilemma)) ? dilemma.backup : undefined
-  if (usesNotices) older ??= await acceptedHeld(context, proposal)
-  // With `--from`, look up the older backup by its time, because its ID differs from one destination to the next.
-  const request = older && (flags.from === undefined ? {id: older.id} : {before: older.time, from: flags.from})
-  const choice = request === undefined ? proposal : await choose(request)
-
-  const {backup, gaps, isIncomplete, problem, skipped} = choice
+  const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
+  const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
   for (const gap of gaps) await command.warning(gap)
-  if (skipped !== undefined) await command.warning(`${skipped}. Using ${datedId(backup)}`)
-  if (problem !== undefined) await command.warning(isIncomplete ? `the restore is incomplete: ${problem}` : problem)
-  if (isIncomplete && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
-  await withDoubts(context, backup)
-  return choice
+  const {backup, problem, warnings} = 'offers' in verdict ? await settle(context, verdict) : verdict
+  for (const warning of warnings)
+    await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
+  if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
+  return withWarnings(context, backup)
 }
 
-/**
- * Lets the user choose between two backups, and returns true for the older one. Without a terminal or with `--yes`,
- * ends the command with `usage` and the command for each.
- * @param olderPath the only path that the older backup is needed for
- */
-export async function decide(
-  context: RestoreCommand,
-  newer: Backup,
-  older: Offer,
-  olderPath?: string,
-): Promise<boolean> {
-  const {command, commandFor, service} = context
-  if (mayAsk(context)) return prefersOlder(command, newer, older)
-  const texts = dilemmaTexts(newer, older)
+/** True if a restore only puts back missing files. */
+export function isMissingOnly({autopilot, flags, service}: RestoreCommand): boolean {
+  const {asNewGuest, partInPlace} = autopilot.drivers.source(service).capabilities
+  return partInPlace === true && !asNewGuest && flags.to === undefined && !flags['in-place']
+}
+
+function pathsOf({flags}: BackupCommand): string[] | undefined {
+  return flags.path === undefined ? undefined : [flags.path]
+}
+
+async function settle(context: RestoreCommand, question: Question): Promise<Choice> {
+  const {autopilot, command, commandFor, flags, service} = context
+  const newerData = newerDataText(autopilot.drivers.source(service).capabilities, flags['in-place'] === true)
+  if (command.prompt.possible && !flags.yes && command.format !== 'json')
+    return askBackup(command, service.name, question, newerData)
+  const {options, reasons} = questionTexts(question, localDate)
   // A hint is printed as one line, so the message has the commands.
-  const lines = [
-    `choose the backup of ${service.name} to restore: ${older.reason}`,
-    command.withFile(`Backup ${texts.newer}. To restore it: ${commandFor(newer)}`),
-    command.withFile(`Backup ${texts.older}. To restore it: ${commandFor(older.backup, olderPath)}`),
-  ]
+  const commands = options.map(({choice, text}) => command.withFile(`${text}: ${commandFor(choice.backup)}`))
+  const lines = [`choose the backup of ${service.name} to restore`, ...reasons, ...commands, newerData]
   return command.fail('usage', lines.join('\n'), {
-    hint: 'Run one of these two commands',
-    details: {reason: 'choice-needed', newer: newer.id, older: older.backup.id},
+    hint: 'Run one of these commands',
+    details: {reason: 'choice-needed', backups: options.map(({choice}) => choice.backup.id)},
   })
 }
 
-function mayAsk({command, flags}: RestoreCommand): boolean {
-  return command.prompt.possible && !flags.yes && command.format !== 'json'
-}
-
-/** Returns the held backup that the user prefers to the proposed one, if any. */
-async function acceptedHeld(context: RestoreCommand, proposal: Proposal): Promise<Backup | undefined> {
-  const {autopilot, command, service} = context
-  const held = heldBefore(autopilot, service, proposal.backup)
-  if (!mayAsk(context)) {
-    for (const hold of held) await command.warning(heldWarning(hold))
-    return undefined
-  }
-
-  // Each backup is offered once, for the finding that argues most strongly for it.
-  const offers = held.map((hold) => heldOffer(hold, proposal))
-  const offered = new Set([proposal.dilemma?.backup.run])
-  for (const offer of offers.toSorted((a, b) => Number(a.isAdvised === false) - Number(b.isAdvised === false))) {
-    if (offered.has(offer.backup.run)) continue
-    offered.add(offer.backup.run)
-    if (await prefersOlder(command, proposal.backup, offer)) return offer.backup
-  }
-
-  return undefined
-}
-
-async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {
+async function withWarnings({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {
   for (const doubt of backupWarnings(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
   return backup
 }
 
 /**
  * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies at other
- * destinations, unless the flags select a specific one. Never falls back to an older backup, but names it in the hint.
+ * destinations, unless `--from` selects one. Never falls back to an older backup, but names it in the hint.
  */
 export function withCopies<T>(
   context: BackupCommand,
@@ -185,7 +147,7 @@ export function withCopies<T>(
   const useInTurn = async (): Promise<Result<T, Failure>> => {
     let replica = backup
     let result = await use(replica)
-    if (faultOf(result) === undefined || (flags.from ?? flags.backup) !== undefined) return result
+    if (faultOf(result) === undefined || flags.from !== undefined) return result
     for await (const copy of copiesOf(autopilot, service, backup)) {
       const next = copy.place === undefined ? 'the primary backup' : `the copy in ${copy.place}`
       await command.warning(`${replica.place ?? replica.id}: ${faultOf(result)?.message}; using ${next}`)
@@ -205,10 +167,14 @@ async function withOlderBackupHint(context: BackupCommand, backup: Backup, faile
   // After a failed rollback, only the safety copy can restore the guest.
   const isDamaged = isReplicaAtFault(failed) || (isDamageInLog(failed) && failed.kind !== 'rollback-failed')
   if (commandFor === undefined || !isDamaged || autopilot.signal.aborted) return failed
-  const request = {before: backup.time - 1, ...defined({from: flags.from, path: flags.path})}
+  const request = {before: backup.time - 1, paths: pathsOf(context), ...defined({from: flags.from})}
   const older = await chooseForRestore(autopilot, service, request)
-  if (older.isErr() || older.value.backup.from !== backup.from) return failed
-  const hint = `To restore the previous backup instead: ${commandFor(older.value.backup)}`
+  if (older.isErr()) return failed
+  const {backup: previous, doubts} = optionsOf(older.value.verdict).at(-1)!
+  if (previous.from !== backup.from) return failed
+  // The command names its backup, which settles any doubt, so the user must hear of it first.
+  const caveat = doubts[0] === undefined ? '' : `The previous backup is in doubt: ${doubts[0].message}. `
+  const hint = `${caveat}To restore the previous backup instead: ${commandFor(previous)}`
   return {...failed, hint: failed.hint === undefined ? hint : `${failed.hint}. ${hint}`}
 }
 

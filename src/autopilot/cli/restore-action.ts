@@ -7,15 +7,16 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings} from '../backup/catalog/selection.js'
 import {isPlainPath} from '../platforms/files/in-place/tree.js'
-import {lostPaths, selectedPaths, selectionFields} from '../server/dashboard/selection.js'
+import {selectedPaths, selectionFields} from '../server/dashboard/selection.js'
 import {PageClock} from '../server/dashboard/data/page-clock.js'
 import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {findPart} from '../restore/browse/listing.js'
-import {chooseForRestore, type Offer} from '../restore/choice.js'
+import {chooseForRestore} from '../restore/choice.js'
+import {questionTexts} from '../restore/question.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {dilemmaTexts, heldBefore, heldForLostFiles, heldWarning} from './held-backups.js'
+import {newerDataText} from './backup-question.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
 export interface RestoreEngine {
@@ -55,45 +56,46 @@ export function planRestore(
     const [file] = (inPlace && selectedPaths(form)) || []
     const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
-    const avoidsLosses = target.missing === undefined
-    const proposal = yield* chooseForRestore(autopilot, service, {avoidsLosses, ...defined({id})})
-    const {backup, found, gaps, problem, skipped} = proposal
-    const askBetween = (older: Offer, olderForm: Form): ActionPlan => ({
-      text: `Choose the backup to restore: ${older.reason}`,
-      command: commands.map((flags) => command('restore', service.name, ...flags)).join(' && '),
-      alternatives: dilemmaLinks(inPlace ? 'do/restore-in-place' : 'do/restore', [backup, form], [older, olderForm]),
-      isEmpty: true,
-      begin: () => fail('usage', 'no backup is chosen', {hint: 'Go back, and choose one of the two backups'}),
+    const scope = {paths: file === undefined ? target.missing : [file], isMissingOnly: target.missing !== undefined}
+    const {found, gaps, verdict} = yield* chooseForRestore(autopilot, service, {
+      ...scope,
+      isExact: true,
+      ...defined({id}),
     })
-    if (proposal.dilemma !== undefined) return ok(askBetween(proposal.dilemma, form))
+    const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
+    if ('offers' in verdict) {
+      const {options, reasons} = questionTexts(verdict, (time) => clock.dateAndAge(time))
+      const page = inPlace ? 'do/restore-in-place' : 'do/restore'
+      return ok<ActionPlan>({
+        text: [...reasons, 'Choose the backup to restore.', newerDataText(capabilities, inPlace)].join('\n'),
+        command: commands.map((flags) => command('restore', service.name, ...flags)).join(' && '),
+        alternatives: options.map(({choice: {backup}, text}, index) => ({
+          text: `Use backup ${index + 1}`,
+          reason: `${text}.`,
+          page,
+          query: {...form, backup: backup.id},
+        })),
+        isEmpty: true,
+        begin: () => fail('usage', 'no backup is chosen', {hint: 'Go back, and choose one of the backups'}),
+      })
+    }
 
+    const {backup} = verdict
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
     const order = {...target, from: backup, ...defined({part})}
     const plan = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
     const {confirmation, missing, text, warnings} = plan
     const isEmpty = missing?.folders.length === 0
-    // The newest backup lacks the files that were lost before it was made, so propose the backup from before the loss.
-    if (isEmpty && id === undefined) {
-      for (const {backup: earlier, dilemma, finding} of heldForLostFiles(autopilot, service, proposal)) {
-        const lost = {backup: earlier.id, ...selectionFields(lostPaths(finding))}
-        const proposed = await planRestore(autopilot, engine, service, lost, false)
-        if (proposed.isErr() || proposed.value.isEmpty) continue
-        return dilemma === undefined ? proposed : ok(askBetween(dilemma, lost))
-      }
-    }
-
-    const held = heldBefore(autopilot, service, backup).map((hold) => heldWarning(hold))
-    const reasons = [...gaps, skipped, problem].filter((reason) => reason !== undefined)
     return ok({
       ...texts,
       text,
       // The files of a running application change constantly, so their list could never be confirmed in time.
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
-      warnings: [...reasons, ...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
+      warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
       command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
-      fields: [backupField(autopilot, found, backup), ...fields],
-      alternatives: alternativesTo(order, capabilities, isEmpty),
+      fields: [backupField(clock, found, backup), ...fields],
+      alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
       begin: () => restore(service, order),
@@ -101,31 +103,19 @@ export function planRestore(
   })
 }
 
-/** Links to the plans for both backups of a dilemma. Neither is preselected. */
-function dilemmaLinks(page: string, [newer, form]: [Backup, Form], [older, olderForm]: [Offer, Form]): Alternative[] {
-  const texts = dilemmaTexts(newer, older)
-  return [
-    {text: 'Use the newer backup', reason: `Backup ${texts.newer}.`, page, query: {...form, backup: newer.id}},
-    {
-      text: 'Use the older backup',
-      reason: `Backup ${texts.older}.`,
-      page,
-      query: {...olderForm, backup: older.backup.id},
-    },
-  ]
-}
-
+/** @param backup the ID that the user has chosen. Passing on any other would settle the doubts of the linked restore. */
 function alternativesTo(
-  {from: {id: backup}, inPlace, missing}: RestoreJob,
+  {inPlace, missing}: RestoreJob,
   {partInPlace}: RestoreCapabilities,
   isEmpty: boolean,
+  backup: string | undefined,
 ): Alternative[] {
-  const query = {backup}
+  const query = defined({backup})
   if (missing !== undefined) {
     const reason = isEmpty ? 'Files that were deleted before this backup are in older backups.' : undefined
     return [
       {text: 'Browse deleted files, also in older backups', page: 'files', query, reason},
-      {text: 'Restore everything to a folder instead', page: 'do/restore', query: {backup, to: ''}},
+      {text: 'Restore everything to a folder instead', page: 'do/restore', query: {...query, to: ''}},
       {text: 'Restore everything in place instead', page: 'do/restore-in-place', query},
     ]
   }
@@ -141,9 +131,8 @@ function alternativesTo(
  * Returns the form field that selects the backup. It always holds a specific ID, because a newer backup may appear
  * before the user confirms.
  */
-function backupField(autopilot: Autopilot, found: readonly Backup[], chosen: Backup): Field {
+function backupField(clock: PageClock, found: readonly Backup[], chosen: Backup): Field {
   const known = found.filter(({from, place}) => from === undefined && place === undefined)
-  const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
   const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)
     .map((backup) => {

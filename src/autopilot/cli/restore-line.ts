@@ -30,16 +30,16 @@ export const placeFlags = {
   }),
 }
 
-type PlaceFlags = Partial<FlagValues<typeof backupFlags & typeof placeFlags>>
+type PlaceFlags = Partial<FlagValues<typeof backupFlags & typeof placeFlags>> & {readonly 'dry-run'?: boolean}
 
-/** Returns the command that repeats a failed restore with the backup that has this ID. */
+/** Returns the command that repeats a restore with the backup that has this ID. */
 export function restoreLine(service: string, backup: string, flags: PlaceFlags, cwd: string): string {
   // A failed restore may have left the readable files in the folder, and a whole backup needs an empty one.
   const folder = flags.to === undefined ? undefined : path.resolve(cwd, flags.to)
   const isUsed = folder !== undefined && flags.path === undefined && !isEmptyOrNew(folder)
   const values = defined({from: flags.from, path: flags.path, as: flags.as, to: isUsed ? `${folder}-older` : flags.to})
   const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
-  if (flags['in-place']) words.push('--in-place')
+  for (const flag of ['in-place', 'allow-other-disk', 'dry-run'] as const) if (flags[flag]) words.push(`--${flag}`)
   return shellLine(['homelab', 'autopilot', 'restore', service, '--backup', backup, ...words])
 }
 

@@ -13,9 +13,10 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findVersions, type Versions} from '../platforms/files/versions.js'
 import {findPath} from '../restore/browse/listing.js'
-import {chooseForRestore} from '../restore/choice.js'
+import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
+import {questionTexts} from '../restore/question.js'
 import type {AutopilotCommand} from './command.js'
-import {datedId} from './held-backups.js'
+import {localDate, newerDataText} from './backup-question.js'
 import {planMissing} from './missing-files.js'
 import type {backupFlags} from './chosen-backup.js'
 import type {placeFlags} from './restore-line.js'
@@ -59,8 +60,6 @@ export async function askRestore(
   const serviceOf = (answers: Answers): ServiceSettings => services.find(({name}) => name === answers['service']![0])!
   const whatOf = (answers: Answers): string => answers['?what']?.[0] ?? ''
   let candidates: readonly Candidate[] = []
-  /** The first choice of a list is preselected, so this keeps Enter from deciding a dilemma. */
-  let placeholder: readonly Choice[] = []
   let file: FileVersions | undefined
   const answers = await askQuestions(
     [
@@ -78,9 +77,7 @@ export async function askRestore(
         ask: 'What should come back?',
         when: () => asksHow,
         async choices(given) {
-          const searched = await searchCandidates(command, autopilot, serviceOf(given))
-          candidates = searched.candidates
-          placeholder = searched.hasDefault ? [] : [{value: NO_DATE, text: 'Choose a date below'}]
+          candidates = await searchCandidates(command, autopilot, serviceOf(given))
           return [...missingChoices(candidates), ...otherChoices(autopilot, serviceOf(given))]
         },
       },
@@ -102,10 +99,11 @@ export async function askRestore(
         key: '?backup',
         ask: 'From which date?',
         when: () => asksHow,
-        choices: (given) =>
-          whatOf(given) === 'version'
-            ? versionChoices(file!)
-            : [...placeholder, ...dateChoices(candidates, whatOf(given))],
+        choices(given) {
+          const what = whatOf(given)
+          const dates = what === 'version' ? versionChoices(file!) : dateChoices(candidates, what)
+          return datesToOffer(command, autopilot, serviceOf(given), {what, file}, dates)
+        },
         refusal: async (id) => (id === NO_DATE ? 'there is no default: select a date with the arrow keys' : undefined),
       },
       {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
@@ -127,21 +125,48 @@ export async function askRestore(
   return {service: serviceOf(answers), chosen}
 }
 
-/**
- * Returns the usable backups of a service: the one that `restore` uses by default, then the others, newest first. Ends
- * the command if there are none.
- */
+/** Prints the doubts about a restore, and puts its offers first. A placeholder keeps Enter from settling a doubt. */
+export async function datesToOffer(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {file, what}: {what: string; file: FileVersions | undefined},
+  dates: readonly Choice[],
+): Promise<readonly Choice[]> {
+  const isMissingOnly = what.startsWith('/')
+  const folder = isMissingOnly ? what : '/'
+  const scope = {paths: [what === 'version' ? file!.path : folder], isExact: true, isMissingOnly}
+  const judge = async (request: RestoreRequest) =>
+    (await command.unwrap(chooseForRestore(autopilot, service, request))).verdict
+  const placeholder = {value: NO_DATE, text: 'Choose a date below'}
+  const verdict = await judge(scope)
+  if ('offers' in verdict) {
+    const {options, reasons} = questionTexts(verdict, localDate)
+    for (const reason of reasons) await command.warning(reason)
+    const details = newerDataText(
+      autopilot.drivers.source(service).capabilities,
+      ['in-place', 'version'].includes(what),
+    )
+    const offered = options.map(({choice, text}) => ({value: choice.backup.id, text, details}))
+    return [placeholder, ...offered, ...dates.filter((date) => !offered.some(({value}) => value === date.value))]
+  }
+
+  // The preselected date may be an older one, if only that backup has the missing files.
+  const id = dates[0]?.value ?? verdict.backup.id
+  const {doubts} = id === verdict.backup.id ? verdict : optionsOf(await judge({...scope, id}))[0]!
+  for (const {message} of doubts) await command.warning(message)
+  return doubts.length > 0 ? [placeholder, ...dates] : dates
+}
+
+/** Returns the usable backups of a service: the selected one, then the others, newest first. Ends the command if there are none. */
 async function searchCandidates(
   command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-): Promise<{candidates: Candidate[]; hasDefault: boolean}> {
+): Promise<Candidate[]> {
   command.progress.start(`search the backups of ${service.name}`)
-  const {
-    backup: preferred,
-    dilemma,
-    found,
-  } = await command.unwrap(chooseForRestore(autopilot, service, {avoidsLosses: true}))
+  const {found, verdict} = await command.unwrap(chooseForRestore(autopilot, service, {}))
+  const preferred = optionsOf(verdict).at(-1)!.backup
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
   const canPutBack = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
@@ -160,9 +185,7 @@ async function searchCandidates(
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
   if (searched.length > 0 && searched.every(({folders}) => folders.length === 0))
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
-  if (dilemma !== undefined)
-    await command.warning(`${dilemma.reason}. The backup ${datedId(dilemma.backup)} is from before this problem`)
-  return {candidates, hasDefault: dilemma === undefined}
+  return candidates
 }
 
 /** Moves the backups with a problem to the end, because the first choice of a list is preselected. */
@@ -215,8 +238,8 @@ function searchVersions(
   service: ServiceSettings,
   wanted: string,
 ): ResultAsync<FileVersions, Failure> {
-  return chooseForRestore(autopilot, service, {path: wanted})
-    .andThen(({backup}) => findPath(autopilot, service, backup, {wanted}))
+  return chooseForRestore(autopilot, service, {paths: [wanted]})
+    .andThen(({verdict}) => findPath(autopilot, service, optionsOf(verdict).at(-1)!.backup, {wanted}))
     .andThen(({path}) => findVersions(autopilot, service, path).map((versions) => ({...versions, path})))
 }
 

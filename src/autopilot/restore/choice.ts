@@ -1,229 +1,163 @@
 /**
- * Chooses the backup for `restore`, `recover` and the dashboard. Restore tests and rollbacks do not use this. The rules
- * are in docs/guides/backup/findings.md.
+ * The gate of `restore`, `recover` and the dashboard: selects a backup, and returns a question in its place if it is in
+ * doubt. Restore tests and rollbacks do not use this. The rules are in docs/guides/backup/findings.md.
  */
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {defined} from '../../domain/defined.js'
-import type {RecordedTest} from '../../domain/restore-test/recorded.js'
-import {DAY_MS} from '../../domain/time/duration.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
-import {fromRecord, type Backup, type StoredFinding} from '../core/state/catalog-records.js'
+import type {Backup} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
 import {heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import {findPath} from './browse/listing.js'
+import {evidenceFor} from './evidence.js'
 import {
-  concerns,
+  doubtsAbout,
   findingText,
-  isMajorLoss,
   lacksData,
-  lossProblems,
+  predates,
   recordedProblems,
-  repairedProblem,
-  solves,
-  testProblems,
+  type Evidence,
   type Problem,
+  type Scope,
 } from './problems.js'
-
-/** How far a finding may send a restore back without the user's choice. */
-const MAX_REWIND_MS = 3 * DAY_MS
 
 export interface Choice {
   readonly backup: Backup
-  /** Says which newer backups were skipped, and why. */
-  readonly skipped?: string
-  /** Says what is wrong with the chosen backup. */
-  readonly problem?: string
-  /** Set if the problem means that some of the requested data does not come back. */
-  readonly isIncomplete?: true
+  readonly doubts: readonly Problem[]
+  /** Names the skipped backups, the doubts, and the other problems and notices. */
+  readonly warnings: readonly string[]
+  /** Why the restore must not count as a success: data is missing, or nobody has settled a doubt. */
+  readonly problem?: string | undefined
 }
 
-/** An older backup that has data which a newer one lacks. It also lacks everything that was written since. */
-export interface Offer extends Choice {
-  /** The finding that argues for the older backup. */
-  readonly reason: string
-  /** Says which component the older backup lacks, although a newer one has it. */
-  readonly tradeoff?: string
-  /** The default answer. Absent if there must be none. */
-  readonly isAdvised?: boolean
+/** A doubt that the user must settle. It has no `backup`, so that a caller cannot overlook it. */
+export interface Question {
+  readonly selected: Choice
+  /** The last backup from before each doubt, oldest first. Never empty. */
+  readonly offers: readonly Choice[]
+  /** Names the newer backups that were passed over. */
+  readonly skipped: readonly string[]
 }
 
-/** The best backup that needs no choice by the user. */
-export interface Proposal extends Choice {
-  /** The newest readable backup that has the requested path. */
-  readonly latest: Backup
-  /** Set if an older backup may be better, but only the user can tell which of the two losses matters more. */
-  readonly dilemma?: Offer
-}
-
-interface SearchedProposal extends Proposal {
-  /** The backups that the search found. */
-  readonly found: readonly Backup[]
-  /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */
-  readonly gaps: readonly string[]
-}
-
-/** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
-export interface HeldBackup {
-  readonly finding: StoredFinding
-  readonly backup: Backup
-}
-
-interface RestoreRequest extends BackupChoice {
+export interface RestoreRequest extends BackupChoice, Scope {
   /** The name of the only destination to search. */
   readonly from?: string
-  /** The only file or folder to restore. */
-  readonly path?: string
-  /** True to prefer the backup from before a major loss that is still reported. */
-  readonly avoidsLosses?: boolean
+  /** True if `paths` are full paths in the backup. Otherwise they may be relative to a source folder. */
+  readonly isExact?: boolean
 }
 
-interface Evidence {
-  /** Returns the absolute form of the requested path, or undefined if a backup has no files there. */
-  readonly find?: ((backup: Backup) => Promise<string | undefined>) | undefined
-  /** The recorded tests of Proxmox guests, latest first. */
-  readonly tests?: readonly RecordedTest[] | undefined
-  /** Open findings. Those about a major loss argue for the backup that they hold. */
-  readonly findings?: readonly StoredFinding[]
-}
+/** Returns the absolute form of the requested paths that a backup has. */
+type PathFinder = (backup: Backup) => Promise<readonly string[]>
 
 /**
- * Searches the destinations for the backup to restore. A backup that is requested by its ID is used in any case. Returns
- * the failures of `searchBackups`.
+ * Searches the destinations for the backup to restore. `gaps` are warnings about the places that could not be searched
+ * for a newer backup of a Proxmox guest. Returns the failures of `searchBackups`.
  */
 export function chooseForRestore(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {avoidsLosses = false, path, ...request}: RestoreRequest,
-): ResultAsync<SearchedProposal, Failure> {
-  // The backups of a container have no file list, so a search would read every archive in full.
-  const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
-  const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
+  request: RestoreRequest,
+): ResultAsync<{verdict: Choice | Question; found: readonly Backup[]; gaps: readonly string[]}, Failure> {
+  const {before = Infinity, from, id, isMissingOnly} = request
+  const find = pathFinder(autopilot, service, request)
   return safeTry(async function* () {
     const {found, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
     const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
-    if (request.id !== undefined) {
-      const {problem} = await chooseAmong([newest], newest, {find, tests})
-      return ok({backup: newest, latest: newest, found, gaps, ...defined({problem})})
+    if (id !== undefined) {
+      const evidence = evidenceFor(autopilot, service, found, newest)
+      const named = describe(newest, [], evidence, {isMissingOnly, paths: await find?.(newest)})
+      return ok({verdict: {...named, problem: undefined}, found, gaps})
     }
 
-    const {before = Infinity, from} = request
-    const held = avoidsLosses ? heldBackups(autopilot, service) : []
-    const evidence = {find, tests, findings: held.map(({finding}) => finding)}
+    const backups = [...found]
     // Only a destination for copies may still have a held backup.
-    const heldCopies = from === undefined ? held.map(({backup}) => backup) : []
-    const backups = [...found, ...heldCopies].filter(({time}) => time <= before)
-    const proposal = await chooseAmong(backups, newest, evidence)
-    const hasPath = find === undefined || (await find(proposal.backup)) !== undefined
-    if (from !== undefined || (hasPath && proposal.isIncomplete !== true)) return ok({...proposal, found, gaps})
+    if (from === undefined) backups.push(...heldBackups(autopilot, service).map(({backup}) => backup))
+    const choose = () => {
+      const fitting = backups.filter(({time}) => time <= before)
+      return chooseAmong(fitting, newest, evidenceFor(autopilot, service, backups, newest), {find, isMissingOnly})
+    }
+    const verdict = await choose()
+    if (from !== undefined || 'offers' in verdict) return ok({verdict, found, gaps})
+    const lacksPath = (await find?.(verdict.backup))?.length === 0
+    if (!lacksPath && verdict.problem === undefined) return ok({verdict, found, gaps})
 
     // A destination for copies may keep its backups for longer.
-    for (const target of copyTargets(autopilot.settings, [service])) {
-      const copies = await listBackups(autopilot, target).unwrapOr([])
-      backups.push(...copies.filter(({time}) => time <= before))
-    }
-
-    return ok({...(await chooseAmong(backups, newest, evidence)), found, gaps})
+    for (const target of copyTargets(autopilot.settings, [service]))
+      backups.push(...(await listBackups(autopilot, target).unwrapOr([])))
+    return ok({verdict: await choose(), found, gaps})
   })
 }
 
 /**
- * Proposes the newest backup that has the requested path and no problem. An older backup replaces one with a problem
- * only if it has the affected data. It is a dilemma if it `needsChoice`, or has a problem that was repaired since. If no
- * backup has the path, proposes `newest`.
+ * Selects the newest readable backup that has a requested path, or else `newest`. Returns a question if that backup is
+ * in doubt and there is an older one to offer.
  * @param backups ordered by destination, closest first
  * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
  */
 export async function chooseAmong(
   backups: readonly Backup[],
   newest: Backup,
-  {find, findings = [], tests = []}: Evidence = {},
-): Promise<Proposal> {
-  const damaged = backups.filter((backup) => backup.state === 'damaged' && isNewer(backup, newest))
-  const reasons = new Map(damaged.map((backup) => [backup, 'it is damaged']))
-  // The damaged backup may be the one that ended a critical notice.
-  const ended = damaged.length > 0 && find === undefined ? criticalNotices(newest) : []
-  const losses = [...findings.filter((finding) => isMajorLoss(finding, backups)), ...ended]
-
-  /** The readable backups so far that have the path, newest first. */
-  const readable: Backup[] = []
-  let automatic: Choice | undefined
-  /** The problems of the best backup so far. */
-  let unsolved: readonly Problem[] | undefined
-  let dilemma: Offer | undefined
-  for (const backup of [newest, ...olderThan(newest, backups)]) {
-    const path = await find?.(backup)
-    if (find !== undefined && path === undefined) {
-      reasons.set(backup, 'it does not contain the requested path')
-      continue
+  evidence: Evidence,
+  {find, isMissingOnly}: Pick<Scope, 'isMissingOnly'> & {readonly find?: PathFinder | undefined} = {},
+): Promise<Choice | Question> {
+  const damaged = backups.filter(({state}) => state === 'damaged')
+  const skipped = new Map(damaged.map((backup) => [backup, 'it is damaged']))
+  const firstFitting = async (candidates: readonly Backup[]): Promise<Backup | undefined> => {
+    for (const candidate of candidates) {
+      const test = evidence.failedTest(candidate)
+      if (test?.isUnreadable) skipped.set(candidate, test.reason)
+      else if ((await find?.(candidate))?.length === 0) skipped.set(candidate, 'it does not contain the requested path')
+      else return candidate
     }
 
-    const recorded = recordedProblems(backup, backups).filter((own) => path === undefined || concerns(own, path))
-    const all = [...recorded, ...testProblems(backup, tests), ...lossProblems(backup, losses)]
-    const problems = all.filter(({kind}) => kind !== 'exclusion')
-    if (problems[0] !== undefined) reasons.set(backup, problems[0].message)
-    if (!problems.some(({kind}) => kind === 'unreadable')) readable.push(backup)
-    const solved = unsolved?.find((problem) => solves(backup, problems, problem))
-    if (unsolved !== undefined && solved === undefined) continue
-
-    const choice = {...describe(backup, all, path), ...defined({skipped: skippedText(reasons, backup)})}
-    const tradeoff = repairedProblem(problems, readable)?.message
-    if (solved === undefined || (tradeoff === undefined && !needsChoice(backup, readable[0] ?? backup))) {
-      automatic = choice
-      dilemma = undefined
-    } else {
-      // The first reason is a problem of the automatic choice, which the user compares the offer with.
-      const offer: Offer = {...choice, reason: dilemma?.reason ?? solved.message, ...defined({tradeoff})}
-      if (dilemma === undefined || isFlawed(dilemma) || !isFlawed(offer)) dilemma = offer
-    }
-
-    unsolved = problems
-    if (unsolved.length === 0) break
+    return undefined
   }
 
-  const choice = automatic ?? {backup: newest, ...defined({skipped: skippedText(reasons, newest)})}
-  return {...choice, latest: readable[0] ?? choice.backup, ...defined({dilemma})}
+  const backup = (await firstFitting([newest, ...olderThan(newest, backups)])) ?? newest
+  const scope = {isMissingOnly, paths: await find?.(backup)}
+  const older = olderThan(backup, backups)
+  const selected = describe(backup, older, evidence, scope)
+  const passedOver = skippedWarnings(skipped, backup)
+  const offered = new Set<Backup | undefined>()
+  for (const doubt of selected.doubts)
+    offered.add(await firstFitting(older.filter((other) => predates(other, doubt, evidence))))
+  const offers = older.filter((other) => offered.has(other)).map((other) => describe(other, older, evidence, scope))
+  if (offers.length > 0) return {selected, offers: offers.toReversed(), skipped: passedOver}
+  const unsettled = selected.doubts[0] && problemText(backup, selected.doubts[0])
+  return {...selected, warnings: [...passedOver, ...selected.warnings], problem: selected.problem ?? unsettled}
 }
 
-/** True if only the user may decide to go back from the latest backup to an older one. */
-export function needsChoice(older: Backup, latest: Backup): boolean {
-  return isNewer(latest, older) && (latest.time - older.time > MAX_REWIND_MS || followsCriticalLoss(older))
+/** Returns the backups that a verdict names, oldest first. The last is the selected one. */
+export function optionsOf(verdict: Choice | Question): Choice[] {
+  return 'offers' in verdict ? [...verdict.offers, verdict.selected] : [verdict]
 }
 
-/** True if a backup was made between a critical loss and its repair or acknowledgement, as after ransomware. */
-export function followsCriticalLoss(backup: Backup): boolean {
-  return criticalNotices(backup).length > 0
-}
-
-/** Offers a held backup in place of a proposed one. It is the default after a major loss, unless it is a dilemma. */
-export function heldOffer({backup, finding}: HeldBackup, {latest}: Pick<Proposal, 'latest'>): Offer {
-  const problems = recordedProblems(backup, [])
-  const tradeoff = repairedProblem(problems, [latest])?.message
-  const offer = {...describe(backup, problems), reason: findingText(finding), ...defined({tradeoff})}
-  const isMajor = isMajorLoss(finding, [backup])
-  const isDilemma = tradeoff !== undefined || needsChoice(backup, latest)
-  return isMajor && isDilemma ? offer : {...offer, isAdvised: isMajor}
-}
-
-/** True if an offered backup lacks more than the later changes. */
-function isFlawed({backup, tradeoff}: Offer): boolean {
-  return tradeoff !== undefined || followsCriticalLoss(backup)
-}
-
-function criticalNotices({findings = []}: Backup): StoredFinding[] {
-  return findings.filter(({isCritical}) => isCritical).map(fromRecord)
-}
-
-function describe(backup: Backup, problems: readonly Problem[], path?: string): Choice {
-  const missing = problems.find((problem) => lacksData(problem, path))
-  const problem = missing ?? problems.find(({kind}) => kind !== 'loss')
-  return {
-    backup,
-    ...(problem && {problem: `backup ${shortBackupId(backup.id)} has a problem: ${problem.message}`}),
-    ...(missing && {isIncomplete: true}),
+/** @param older the backups that a warning may name, newest first */
+function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, scope: Scope): Choice {
+  const doubts = doubtsAbout(backup, evidence, scope)
+  const recorded = recordedProblems(backup, evidence.history, scope)
+  const warnings = [...new Set([...doubts, ...recorded].map((problem) => problemText(backup, problem)))]
+  const notices: string[] = []
+  for (const finding of evidence.findings) {
+    const [hold] = finding.holds ?? []
+    if (finding.severity !== 'notice' || hold === undefined || !isNewer(backup, hold)) continue
+    const held = older.find((other) => !isNewer(other, hold))
+    if (held !== undefined && !doubts.some(({key}) => key === finding.id))
+      notices.push(
+        `${findingText(finding)}. For the backup from before that, restore with --backup ${shellWord(held.id)}`,
+      )
   }
+
+  if (notices.length > 0) warnings.push(notices.join('\n'))
+  const missing = recorded.find((problem) => lacksData(problem, scope))
+  return {backup, doubts, warnings, problem: missing && problemText(backup, missing)}
+}
+
+function problemText({id}: Backup, {kind, message}: Problem): string {
+  return `backup ${shortBackupId(id)} ${kind === 'loss' ? 'was made after a loss' : 'has a problem'}: ${message}`
 }
 
 /** Returns the usable backups before `newest` that have the same origin, one for each run, newest first. */
@@ -238,24 +172,32 @@ function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
   return [...byRun.values()].sort((a, b) => b.time - a.time)
 }
 
-function skippedText(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string | undefined {
+function skippedWarnings(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string[] {
   const newer = [...reasons].filter(([backup]) => isNewer(backup, chosen)).sort(([a], [b]) => b.time - a.time)
-  if (newer[0] === undefined) return undefined
+  if (newer[0] === undefined) return []
   const [{id}, reason] = newer[0]
   const others = new Set(newer.map(([{run}]) => run)).size - 1
-  return `skipped the newer backup ${shortBackupId(id)}${others > 0 ? ` and ${others} more` : ''}: ${reason}`
+  const more = others > 0 ? ` and ${others} more` : ''
+  return [`skipped the newer backup ${shortBackupId(id)}${more}: ${reason}`]
 }
 
-function pathFinder(autopilot: Autopilot, service: ServiceSettings, wanted: string): Evidence['find'] {
-  const byRun = new Map<string, string | undefined>()
+function pathFinder(autopilot: Autopilot, service: ServiceSettings, request: RestoreRequest): PathFinder | undefined {
+  const {id, isExact = false, paths} = request
+  // The backups of a container have no file list, so a search would read every archive in full.
+  if (paths === undefined || paths.includes('/') || isInCluster(service)) return undefined
+  if (isExact && id !== undefined) return async () => paths
+  const byRun = new Map<string, string[]>()
   return async (backup) => {
-    if (byRun.has(backup.run)) return byRun.get(backup.run)
-    const path = await findPath(autopilot, service, backup, {wanted}).match(
-      (found) => (found.files.length > 0 ? found.path : undefined),
+    if (byRun.has(backup.run)) return byRun.get(backup.run)!
+    const present: string[] = []
+    for (const wanted of paths) {
+      const found = await findPath(autopilot, service, backup, {wanted, isExact})
+      if (found.isOk() && found.value.files.length > 0) present.push(found.value.path)
       // An unreadable backup may still have the path. The restore then tries its copies, or reports the failure.
-      ({isDefinite}) => (isDefinite ? undefined : '/'),
-    )
-    byRun.set(backup.run, path)
-    return path
+      if (found.isErr() && !found.error.isDefinite) present.push('/')
+    }
+
+    byRun.set(backup.run, present)
+    return present
   }
 }

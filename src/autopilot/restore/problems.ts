@@ -1,22 +1,20 @@
-/** The reasons to prefer an older backup, and whether that backup would help. `choice.ts` weighs them. */
-import {conclusiveTest, isFailedRestore, type RecordedTest} from '../../domain/restore-test/recorded.js'
+/** The doubts about a backup. `choice.ts` turns them into a question. */
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {isNewer} from '../backup/catalog/selection.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
 import {isAnonymousVolumePath} from '../core/settings/volumes.js'
-import type {Backup, Hold, StoredFinding} from '../core/state/catalog-records.js'
+import {fromRecord, type Backup, type Hold, type StoredFinding} from '../core/state/catalog-records.js'
 
 export interface Problem {
   /**
    * - `data`: the backup lacks data.
-   * - `exclusion`: a disk or path is configured to be left out. That can last for months, so it selects no older backup.
+   * - `exclusion`: a disk or path is configured to be left out. That can last for months, so it is no doubt.
    * - `loss`: data was lost before the backup was made, perhaps on purpose.
    * - `test`: the backup failed a test. All data may be there, as when only a health check has failed.
-   * - `unreadable`: a real restore failed on the backup's data.
    */
-  readonly kind: 'data' | 'exclusion' | 'loss' | 'test' | 'unreadable'
+  readonly kind: 'data' | 'exclusion' | 'loss' | 'test'
   /** Equal for the same problem in different backups. */
   readonly key?: string | undefined
   readonly message: string
@@ -24,10 +22,56 @@ export interface Problem {
   readonly component?: Component | undefined
   /** The last backup without the problem, if its finding names one. */
   readonly hold?: Hold | undefined
+  /** When a loss was noticed, in ms since 1970. */
+  readonly noticedAt?: number
+}
+
+/** The known facts about the backups of a service. */
+export interface Evidence {
+  /** All backups, including damaged ones and those that do not fit the request. */
+  readonly history: readonly Backup[]
+  /** The open findings. */
+  readonly findings: readonly StoredFinding[]
+  /** `isUnreadable` means that a real restore failed on the backup's data. */
+  readonly failedTest: (backup: Backup) => {readonly reason: string; readonly isUnreadable?: boolean} | undefined
+}
+
+export interface Scope {
+  /** The requested absolute paths, with `/` for one that could not be resolved. Absent for the whole service. */
+  readonly paths?: readonly string[] | undefined
+  /** True if only missing files are put back. */
+  readonly isMissingOnly?: boolean | undefined
+}
+
+/** Lists the reasons why only the user may choose a backup. The rules are in docs/guides/backup/findings.md. */
+export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): Problem[] {
+  const {failedTest, findings, history} = evidence
+  const older = history.filter((other) => isNewer(backup, other))
+  const doubts = recordedProblems(backup, history, scope).filter(
+    (problem) => problem.kind === 'data' && older.some((other) => predates(other, problem, evidence)),
+  )
+  const test = failedTest(backup)
+  if (test !== undefined) doubts.push({kind: 'test', message: `it failed its test: ${test.reason}`})
+
+  const losses = findings.filter((finding) => follows(backup, finding) && affects(finding, scope, history))
+  // A repair or an `ack` ends the notice, but the backups made until then still have the ruined files.
+  if (history.some((other) => isNewer(other, backup))) losses.push(...criticalNotices(backup))
+  for (const loss of losses) {
+    if (doubts.some(({key}) => key === loss.id)) continue
+    doubts.push({
+      kind: 'loss',
+      key: loss.id,
+      message: findingText(loss),
+      hold: loss.holds?.[0],
+      noticedAt: loss.openedAt,
+    })
+  }
+
+  return doubts
 }
 
 /** Lists the problems that a backup recorded when it was made. `all` supplies the components that it lacks. */
-export function recordedProblems(backup: Backup, all: readonly Backup[]): Problem[] {
+export function recordedProblems(backup: Backup, all: readonly Backup[], {paths}: Scope = {}): Problem[] {
   const {components = [], findings = []} = backup
   const older = all.filter((other) => isNewer(backup, other)).flatMap((other) => other.components ?? [])
   const known = [...components, ...older]
@@ -43,24 +87,32 @@ export function recordedProblems(backup: Backup, all: readonly Backup[]): Proble
     if (problem !== undefined) problems.push({kind: 'data', key: name, message: `${name}: ${problem}`, component})
   }
 
-  return problems
+  return problems.filter(({component}) => paths === undefined || overlap(pathsOf(component), paths))
 }
 
-/** @param tests latest first */
-export function testProblems({id}: Backup, tests: readonly RecordedTest[]): Problem[] {
-  const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === id))
-  if (test?.result !== 'failed') return []
-  if (isFailedRestore(test)) return [{kind: 'unreadable', message: test.reason}]
-  return [{kind: 'test', message: `it failed its test: ${test.reason}`}]
+/** Returns the critical notices that were open when a backup was made. */
+export function criticalNotices({findings = []}: Backup): StoredFinding[] {
+  return findings.filter(({acknowledgedAt, isCritical}) => isCritical && acknowledgedAt === undefined).map(fromRecord)
 }
 
-/** Returns a problem for each of the notices whose loss happened before the backup was made. */
-export function lossProblems(backup: Backup, notices: readonly StoredFinding[]): Problem[] {
-  return notices.flatMap((notice): Problem[] => {
-    const [hold] = notice.holds ?? []
-    if (hold === undefined || !isNewer(backup, hold)) return []
-    return [{kind: 'loss', key: notice.id, message: findingText(notice), hold}]
-  })
+/** True if a backup was made after the event that a notice reports. */
+function follows(backup: Backup, {holds = [], id}: StoredFinding): boolean {
+  return holds[0] === undefined ? recordsFinding(backup, id) : isNewer(backup, holds[0])
+}
+
+function recordsFinding({findings = []}: Backup, id: string | undefined): boolean {
+  return findings.some((finding) => finding.id === id)
+}
+
+/** True if a finding reports a loss that matters for a restore of this scope. */
+function affects(finding: StoredFinding, {isMissingOnly, paths}: Scope, history: readonly Backup[]): boolean {
+  if (!isDataLoss({kind: finding.code})) return false
+  const components = history.flatMap((backup) => backup.components ?? [])
+  const subject = pathOfSubject(finding.subject)
+  const lost = [subject, ...components.filter(({name}) => name === subject).flatMap(pathsOf)]
+  if (paths !== undefined && !overlap(lost, paths)) return false
+  const isInside = paths?.some((path) => path === '/' || isWithin(path, subject)) === true
+  return isMissingOnly === true || isInside || isMajorLoss(finding, components)
 }
 
 export function findingText({id, message}: StoredFinding): string {
@@ -70,51 +122,40 @@ export function findingText({id, message}: StoredFinding): string {
 /**
  * True for a notice about half of the service, or about a source folder or database as a whole. After a loss in a
  * subfolder or in an anonymous volume, an old backup would probably lack more than it brings back.
- * @param backups at least one from before the loss, which names the folders and databases
  */
-export function isMajorLoss({code, isCritical, subject}: StoredFinding, backups: readonly Backup[]): boolean {
+function isMajorLoss({isCritical, subject}: StoredFinding, components: readonly Component[]): boolean {
   if (isCritical === true) return true
-  const components = backups.flatMap((backup) => backup.components ?? [])
   const names = components.flatMap((component) => [component.name, ...pathsOf(component)])
   const path = pathOfSubject(subject)
-  return isDataLoss({kind: code}) && names.includes(path) && !isAnonymousVolumePath(path)
+  return names.includes(path) && !isAnonymousVolumePath(path)
 }
 
-/** True if a problem affects a path, or something in it. */
-export function concerns({component}: Problem, path: string): boolean {
-  return pathsOf(component).some((own) => isWithin(path, own) || isWithin(own, path))
+function overlap(paths: readonly string[], others: readonly string[]): boolean {
+  return paths.some((path) => others.some((other) => isWithin(path, other) || isWithin(other, path)))
 }
 
-/** True if a problem means that data is missing from a restore of `path`, or of the whole service. */
-export function lacksData({component, kind}: Problem, path: string | undefined): boolean {
-  return kind === 'data' && (path === undefined || pathsOf(component).some((own) => isWithin(own, path)))
+/** True if a problem means that data is missing from a restore of this scope. */
+export function lacksData({component, kind}: Problem, {paths}: Scope): boolean {
+  if (kind !== 'data') return false
+  return paths === undefined || paths.some((path) => pathsOf(component).some((own) => isWithin(own, path)))
 }
 
 /**
  * True if an older backup has the data that a newer one lacks because of a problem. That is the backup which the
- * finding holds. If that one is gone or damaged, an earlier one will do, unless it predates the affected component.
- * @param own the problems of the older backup
+ * finding holds. If that one is gone or damaged, an earlier one will do, if it has the affected component.
  */
-export function solves({components, run, time}: Backup, own: readonly Problem[], problem: Problem): boolean {
-  const {component, hold, key} = problem
-  if (own.some((other) => other.key === key)) return false
+export function predates(
+  older: Backup,
+  {component, hold, key, kind}: Problem,
+  {failedTest, history}: Evidence,
+): boolean {
+  const {components, run, time} = older
+  if (kind === 'test') return failedTest(older) === undefined
+  if (recordsFinding(older, key) || recordedProblems(older, history).some((own) => own.key === key)) return false
   if (run === hold?.run) return true
   if (hold !== undefined && time > hold.time) return false
   if (components === undefined || component === undefined) return true
   return components.some(({leftOut, name}) => name === component.name && leftOut === undefined)
-}
-
-/**
- * Returns the first problem of an older backup whose component is intact in one of the newer backups.
- * @param own the problems of the older backup
- */
-export function repairedProblem(own: readonly Problem[], newer: readonly Backup[]): Problem | undefined {
-  return own.find(({key, kind}) => kind === 'data' && newer.some((backup) => hasIntact(backup, key)))
-}
-
-function hasIntact(backup: Backup, component: string | undefined): boolean {
-  const isIncluded = backup.components?.some(({leftOut, name}) => name === component && leftOut === undefined)
-  return isIncluded === true && !recordedProblems(backup, []).some(({key}) => key === component)
 }
 
 function pathsOf(component: Component | undefined): readonly string[] {

@@ -8,9 +8,8 @@ import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
 import {openRecovery} from '../../autopilot/restore/recover/open.js'
 import {planText} from '../../autopilot/cli/output/recovery.js'
 import {rememberRecoveryFile} from '../../autopilot/config/load.js'
-import {prefersOlder} from '../../autopilot/cli/held-backups.js'
-import type {Backup} from '../../autopilot/core/state/catalog-records.js'
-import type {Offer} from '../../autopilot/restore/choice.js'
+import {askBackup} from '../../autopilot/cli/backup-question.js'
+import type {Question as BackupQuestion} from '../../autopilot/restore/choice.js'
 import {checkPlan, involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/restore/recover/runs.js'
@@ -102,9 +101,9 @@ export default class AutopilotRecover extends RecoveryCommand {
       return flags['dry-run'] ? this.showPlan(recorded) : carryOut(unfinished)
     }
 
-    const ask = (service: string, newer: Backup, offer: Offer) =>
-      prefersOlder(this, newer, {...offer, reason: `${service}: ${offer.reason}`})
-    const planning = {autopilot, bundle: opened.bundle, request, moves, prefersOlder: mayAsk ? ask : undefined}
+    const ask = (service: string, question: BackupQuestion) =>
+      askBackup(this, service, question, 'Newer files stay in the newer backup, and can be restored from there.')
+    const planning = {autopilot, bundle: opened.bundle, request, moves, ask: mayAsk ? ask : undefined}
     const plan = await this.unwrap(planRecovery(planning))
     if (flags['dry-run']) return this.showPlan(plan)
     this.note(planText(plan))

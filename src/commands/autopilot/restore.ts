@@ -6,6 +6,7 @@ import {
   backupFlags,
   backupToRestore,
   checkRestoreFlags,
+  isMissingOnly,
   restoreBackup,
   restorePath,
   undoFlag,
@@ -34,8 +35,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     'Without arguments, guides you with lists: the service, what is missing, and the date.',
     'For files, puts back what is missing and changes nothing that exists. The service keeps running. Databases come back only with --in-place. With --to, the files are restored to another folder instead.',
     'With --in-place, the folders of the service return to the exact state of the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
-    'Uses the newest backup that has no problem and contains the requested path, and says if it skipped a newer one. If a loss of files was reported, it also considers the backup from before the loss. To choose another backup, use --before or --backup. The exit code is 9 if some of the requested data did not come back.',
-    'A finding never sends a restore back by more than three days without your choice. Beyond that, the command shows both backups and asks. Without a terminal or with --yes, it changes nothing, prints the command for each backup, and exits with code 2.',
+    'Uses the newest readable backup that contains the requested path, and says if it skipped a newer one. To choose another backup, use --before or --backup. The exit code is 9 if some of the requested data did not come back.',
+    'If that backup is in doubt, for example because it was made after a major loss, the command offers older backups and asks. Without a terminal or with --yes, it changes nothing, prints the command for each backup, and exits with code 2. Only --backup makes the choice. With nothing older to offer, it restores, warns and exits with code 9.',
     'A VM or container is restored as a new guest with its network disconnected. To overwrite the original, use --in-place.',
     'With --path, a file of a Proxmox guest is downloaded from Proxmox Backup Server into the current folder, or the one given with --to. For a VM backup on another storage, the command prints the steps that fetch the file from a temporary VM.',
     'A deleted VM or container is restored with its original VMID and settings.',
@@ -70,17 +71,15 @@ export default class AutopilotRestore extends AutopilotCommand {
     // A Proxmox guest is restored by its node, so this machine's system does not matter.
     if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
     const flags = {...typed, ...chosen}
-    const commandFor = ({id}: Backup, only = flags.path): string =>
-      restoreLine(service.name, id, {...flags, path: only}, this.runtime.cwd)
+    const commandFor = ({id}: Backup): string => restoreLine(service.name, id, flags, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
     if (flags['no-safety-copy'] && !isInCluster(service))
       await this.warning(`--no-safety-copy has no effect: ${service.name} is not a Proxmox guest`)
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
-    const {asNewGuest, partInPlace} = context.autopilot.drivers.source(service).capabilities
-    if (partInPlace && !asNewGuest && flags.to === undefined && !flags['in-place']) return putBackMissing(context)
-    const {backup} = await backupToRestore(context, true)
+    const backup = await backupToRestore(context)
+    if (isMissingOnly(context)) return putBackMissing(context, backup)
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)

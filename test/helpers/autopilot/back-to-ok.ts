@@ -137,6 +137,14 @@ function expectClosed(kind: ProblemKind, status: ServiceStatus, {leavesNotice}: 
   return open
 }
 
+/** Runs a restore that must ask for a choice, and repeats it with the oldest backup that it offers. */
+export async function restoreOldestOffer(site: Site, ...words: string[]): Promise<void> {
+  const argv = ['autopilot', 'restore', ...words, '--yes']
+  const {exitCode, stderr} = await site.homelab(...argv)
+  expect(exitCode, stderr).to.equal(2)
+  await succeed(site, ...argv, '--backup', /--backup (\S+)/.exec(stderr)![1]!)
+}
+
 /** Checks that only the remaining notices hold backups, and that a default restore takes the newest backup. */
 async function expectNewestRestored(site: Site, notices: readonly FindingStatus[], scenario: Scenario): Promise<void> {
   const listed = await succeed(site, 'autopilot', 'backup', 'list', site.service, '--json')

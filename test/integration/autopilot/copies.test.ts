@@ -243,6 +243,15 @@ describe('copies at other destinations', () => {
     expect(fs.readFileSync(at('out/cat.jpg'), 'utf8')).to.equal('purr')
   })
 
+  it('a damaged backup that is named with --backup is restored from its copy', async () => {
+    configure({copies: [disk('usb')]})
+    await backUp(0)
+    const {backup} = (await run('restore', 'photos', '--to', at('out'), '--dry-run')).result
+    damageNewest()
+    const {exitCode, stderr} = await run('restore', 'photos', '--backup', backup, '--to', at('out'))
+    expect([exitCode, stderr.includes('using the copy in usb')], stderr).to.deep.equal([0, true])
+  })
+
   it('a single file is restored in place from a copy if the primary backup is damaged', async () => {
     configure({copies: [disk('usb')]})
     fs.writeFileSync(at('photos/dog.jpg'), 'woof')

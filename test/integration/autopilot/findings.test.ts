@@ -9,6 +9,7 @@ import {answer} from '../../helpers/cli/transcript.js'
 
 const DAY_MS = 86_400_000
 const PHOTOS = ['a.jpg', 'b.jpg', 'c.jpg', 'd.jpg', 'e.jpg', 'f.jpg']
+const DOWN = '\u001B[B'
 
 describe('autopilot findings', () => {
   let home: string
@@ -86,7 +87,8 @@ describe('autopilot findings', () => {
     const table = await run('status')
     expect(table.exitCode).to.equal(EXIT_CODES['check-failed'])
     expect(table.stdout).to.match(/problem \(1 notice\) +problem /)
-    expect((await run('restore', 'photos', '--to', at('held'))).exitCode).to.equal(0)
+    const {stderr} = await run('restore', 'photos', '--to', at('held'))
+    expect((await run(.../restore photos --backup .*/.exec(stderr)![0].split(' '))).exitCode).to.equal(0)
     expect(restored('held')).to.have.length(PHOTOS.length + files.length)
 
     await run('ack', (await json('status', 'photos')).findings[0].id)
@@ -127,20 +129,18 @@ describe('autopilot findings', () => {
     expect(stderr).to.contain(`next steps for photos (finding ${id}):`).and.not.contain('autopilot ack')
   })
 
-  it('restore without a terminal uses the held backup after a major loss, unless another is named', async () => {
-    const {held, id, newest} = await losePhotos()
-    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('held'))
-    expect([exitCode, restored('held')]).to.deep.equal([0, PHOTOS])
-    expect(stderr).to.contain(`(finding ${id})`).and.contain(`Using ${held.backup}`)
+  it('restore --backup settles a doubt, and still prints it', async () => {
+    const {id, newest} = await losePhotos()
     const named = await run('backup', 'restore', 'photos', '--backup', newest.backup, '--to', at('newest'))
-    expect([named.stderr, restored('newest')]).to.deep.equal(['', ['a.jpg']])
+    expect([named.exitCode, restored('newest')]).to.deep.equal([0, ['a.jpg']])
+    expect(named.stderr).to.contain(`(finding ${id})`)
   })
 
   it('recover uses the held backup after a major loss', async () => {
     const {id} = await losePhotos()
     fs.rmSync(at('photos'), {recursive: true})
     const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
-    expect([exitCode, fs.readdirSync(at('photos')).sort()], stdout).to.deep.equal([0, PHOTOS])
+    expect([exitCode, fs.readdirSync(at('photos')).sort()], stdout).to.deep.equal([EXIT_CODES.partial, PHOTOS])
     expect(stdout).to.contain(`(finding ${id})`)
     expect(stdout).to.match(/does not come back[^]*restore photos --backup \S+ --to DIR/)
   })
@@ -171,7 +171,7 @@ describe('autopilot findings', () => {
     )
   })
 
-  it('recover exits with 9 and names the held backup if a subfolder was overwritten', async () => {
+  it('recover names the held backup if a subfolder was overwritten', async () => {
     const letters = Array.from({length: 12}, (_, index) => at(`photos/letters/${index}.txt`))
     const others = Array.from({length: 40}, (_, index) => at(`photos/${index}.png`))
     fs.mkdirSync(at('photos/letters'))
@@ -183,47 +183,21 @@ describe('autopilot findings', () => {
     await backUp()
     fs.rmSync(at('photos'), {recursive: true})
     const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
-    expect(exitCode, stdout).to.equal(EXIT_CODES.partial)
-    expect(stdout).to.contain('was made after a loss').and.contain(`--backup ${held.backup}`)
+    expect(exitCode, stdout).to.equal(0)
+    expect(stdout).to.contain('were overwritten').and.contain(`--backup ${held.backup}`)
   })
 
-  it('restore without flags puts back lost files, although the newest backup lacks them', async () => {
+  it('restore without flags offers the held backup, although the newest has nothing to put back', async () => {
     const {held} = await losePhotos()
     fs.writeFileSync(at('photos/a.jpg'), 'edited')
-    const {exitCode, stderr, stdout} = await run('restore', 'photos')
+    const {stderr} = await run('restore', 'photos')
+    const {exitCode, stdout} = await run('restore', 'photos', '--backup', held.backup)
     expect([exitCode, fs.readdirSync(at('photos')).sort()]).to.deep.equal([0, PHOTOS])
-    expect(stderr).to.contain(`Using ${held.backup}`)
+    expect(stderr).to.contain(`before the 5 files were lost: homelab autopilot restore photos --backup ${held.backup}`)
     expect(stdout)
       .to.contain(`put back ${PHOTOS.length - 1} missing files`)
       .and.contain('left alone: 1 existing file')
     expect(fs.readFileSync(at('photos/a.jpg'), 'utf8')).to.equal('edited')
-  })
-
-  it('restore exits with 9 if a held backup has more of the lost files', async () => {
-    const {held} = await losePhotos()
-    fs.rmSync(at('photos/a.jpg'))
-    const {exitCode, stderr} = await run('restore', 'photos')
-    expect([exitCode, fs.readdirSync(at('photos'))]).to.deep.equal([EXIT_CODES.partial, ['a.jpg']])
-    expect(stderr).to.contain(`restore photos --backup ${held.backup}`)
-  })
-
-  it('restore exits with 9 if it puts back files that were overwritten before the newest backup', async () => {
-    const files = Array.from({length: 20}, (_, index) => at(`photos/${index}.png`))
-    for (const file of files) fs.writeFileSync(file, 'photo')
-    const held = await backUp()
-    for (const file of files) fs.writeFileSync(file, 'encrypted')
-    day = 1
-    await backUp()
-    fs.rmSync(at('photos/a.jpg'))
-    expect((await run('restore', 'photos')).exitCode).to.equal(0)
-
-    for (const file of files) fs.rmSync(file)
-    expect((await run('restore', 'photos', '--dry-run')).stderr).to.contain(`add --backup ${held.backup}`)
-    const {exitCode, stderr} = await run('restore', 'photos')
-    expect(exitCode).to.equal(EXIT_CODES.partial)
-    const command = /earlier versions: homelab autopilot (.*)/.exec(stderr)![1]!
-    await run(...command.split(' '), '--yes')
-    expect(fs.readFileSync(files[0]!, 'utf8')).to.equal('photo')
   })
 
   it('restore without arguments lists the services, and points from --file to --path', async () => {
@@ -240,7 +214,7 @@ describe('autopilot findings', () => {
     const {held} = await losePhotos()
     const cluster = await startCluster()
     try {
-      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', '', 'y'])
+      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', DOWN, 'y'])
       expect(stderr).to.contain(`--path ${at('photos')} --backup ${held.backup}`)
       expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
     } finally {
@@ -257,14 +231,14 @@ describe('autopilot findings', () => {
     const cluster = await startCluster()
     const restore = (...answers: string[]) => answer(cluster, ['autopilot', 'restore'], options(), answers)
     try {
-      const {stderr} = await restore('', '', '', 'y')
+      const {stderr} = await restore('', '', DOWN, 'y')
       expect(stderr)
         .to.contain(`${at('photos')}  6 missing files`)
         .and.not.contain('0 missing files')
       expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
 
       // Nothing is missing now, so the first choice is the restore into a new folder.
-      expect((await restore('', '', '', at('whole'))).stderr).to.contain(`--backup ${good.backup}`)
+      expect((await restore('', '', DOWN, at('whole'))).stderr).to.contain(`--backup ${good.backup}`)
       expect(restored('whole')).to.deep.equal(PHOTOS)
     } finally {
       await cluster.stop()
@@ -279,22 +253,6 @@ describe('autopilot findings', () => {
     try {
       const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', ''])
       expect(stderr).to.contain('there is no default: select a date')
-    } finally {
-      await cluster.stop()
-    }
-  })
-
-  it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
-    const {held, newest} = await losePhotos()
-    const cluster = await startCluster()
-    const restore = (folder: string, answers: string[], ...flags: string[]) =>
-      answer(cluster, ['autopilot', 'backup', 'restore', 'photos', '--to', at(folder), ...flags], options(), answers)
-    try {
-      const {stderr} = await restore('held', ['y'])
-      expect(stderr).to.contain(`1. ${newest.backup}`).and.contain(`2. ${held.backup}`)
-      await restore('newest', ['n'])
-      expect((await restore('unasked', [], '--yes')).stderr).to.contain(`Using ${held.backup}`)
-      expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], PHOTOS])
     } finally {
       await cluster.stop()
     }
@@ -328,17 +286,15 @@ describe('autopilot findings', () => {
     expect(findings[0]).to.deep.include({kind: 'files-lost', heldRuns: [afterRestore.run]})
   })
 
-  it('restore skips newer backups that are empty or lack the path, and says so', async () => {
+  it('restore asks about a backup that is empty, and skips it if it lacks the path', async () => {
     const good = await backUp()
     fs.renameSync(at('photos'), at('unmounted'))
     fs.mkdirSync(at('photos'))
     day = 1
     await run('backup', 'run')
     const whole = await run('backup', 'restore', 'photos', '--to', at('whole'))
-    expect([whole.exitCode, restored('whole')]).to.deep.equal([0, PHOTOS])
-    expect(whole.stderr)
-      .to.match(/skipped the newer backup .* is empty/)
-      .and.contain(`Using ${good.backup}`)
+    expect(whole.exitCode).to.equal(EXIT_CODES.usage)
+    expect(whole.stderr).to.contain('is empty').and.contain(`--backup ${good.backup} --to`)
     const single = await run('backup', 'restore', 'photos', '--path', 'a.jpg', '--to', at('single'))
     expect([single.exitCode, fs.readdirSync(at('single'))]).to.deep.equal([0, ['a.jpg']])
     expect(single.stderr).to.contain('it does not contain the requested path')

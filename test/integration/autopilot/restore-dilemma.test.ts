@@ -35,7 +35,7 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
       restored.push(diary())
     }
 
-    expect(restored).to.eql(['newest', 'held'])
+    expect(restored).to.eql(['held', 'newest'])
   })
 
   it('keeps --file in both commands', async () => {
@@ -47,10 +47,10 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     const cluster = await startCluster()
     const options = {configDir: site.home, runtime: {now: () => Date.now() + site.days * DAY_MS}}
     try {
-      for (const [choice, expected] of Object.entries({1: 'newest', 2: 'held'})) {
+      for (const [choice, expected] of Object.entries({1: 'held', 2: 'newest'})) {
         const argv = ['autopilot', 'restore', 'photos', '--to', site.at(choice)]
         const {exitCode, stderr} = await answer(cluster, argv, options, ['', choice])
-        expect(stderr).to.contain('Which backup should be restored (1 or 2)?')
+        expect(stderr).to.contain('Which backup of photos (1-2)?')
         expect([exitCode, diary(site.at(choice))], stderr).to.eql([0, expected])
       }
     } finally {

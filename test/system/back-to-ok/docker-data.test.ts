@@ -1,6 +1,13 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
-import {alertChannel, alertsOf, backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
+import {
+  alertChannel,
+  alertsOf,
+  backToOk,
+  restoreOldestOffer,
+  statusOf,
+  succeed,
+} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
@@ -163,7 +170,7 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
 
   it('photos in a replaced anonymous volume are a notice, and a restore puts them into the new volume', async () => {
     await loseAnonymousVolume()
-    await succeed(site, 'autopilot', 'restore', 'photos', '--yes')
+    await restoreOldestOffer(site, 'photos')
     expect(photoCount()).to.equal(20)
     expect(await heldAfterBackup()).to.deep.equal(['ok'])
   })

@@ -3,7 +3,7 @@ import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
-import {backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
+import {backToOk, restoreOldestOffer, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../../helpers/backup/copy-lab.js'
 
@@ -14,7 +14,7 @@ for (const destination of ['archives', 'restic']) {
     const lastYear = new Date(Date.now() - 365 * DAY_MS)
     let site: FolderSite
     const remove = (name: string) => fs.rmSync(site.at(name), {recursive: true})
-    const restoreInPlace = () => succeed(site, 'autopilot', 'restore', 'photos', '--in-place', '--yes')
+    const restoreInPlace = () => restoreOldestOffer(site, 'photos', '--in-place')
 
     function configure(service: object = {}): void {
       const restic = {root: undefined, repository: site.at('main'), repository_password: QUICK_PASSWORD}

@@ -143,7 +143,8 @@ function testSteps(state: AutopilotState, service: string): ServiceTest[] {
   return tests
 }
 
-function testOfStep(step: TestStep): ServiceTest {
+/** Returns the test that a step of a restore test or drill records. */
+export function testOfStep(step: TestStep): ServiceTest {
   const {endedAt, outcome, result: data = {}, run, startedAt, state} = step
   const {hint, kind, message = '', partial, seconds} = data
   const testedAt = new Date(endedAt ?? startedAt ?? 0).toISOString()

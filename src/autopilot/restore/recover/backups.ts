@@ -2,38 +2,30 @@ import fs from 'node:fs'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
-import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {fromRecord, type Backup} from '../../core/state/catalog-records.js'
+import type {Backup} from '../../core/state/catalog-records.js'
 import {isNewer, isTrusted, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
-import {isDataLoss} from '../../backup/catalog/findings.js'
 import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
-import {chooseAmong, type HeldBackup, type Proposal} from '../choice.js'
-import {lossProblems} from '../problems.js'
+import {chooseAmong, optionsOf, type Choice, type Question} from '../choice.js'
+import {evidenceFor} from '../evidence.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {targetsOf, type BackupTarget} from '../../core/settings/target.js'
+import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
+import type {Note} from './cluster/types.js'
 import {startRisk} from './stored-guests.js'
 import {NAMED} from '../../../domain/cluster/stalled.js'
-
-export interface FoundBackups extends Proposal {
-  /** The backups that open findings hold, oldest first. They may have data that the chosen backup lacks. */
-  readonly held: readonly HeldBackup[]
-}
 
 interface Search {
   /** True to ignore the primary destination, as if it were lost. */
   readonly skipsPrimary?: boolean
   /** The service's guest according to the signed recovery bundle. */
   readonly guest: BundledGuest | undefined
-  /** True to prefer the backup from before a major loss that is still reported. */
-  readonly avoidsLosses?: boolean
   /** The backups that could not be read, in the order of the attempts. Only their copies and older backups are chosen. */
   readonly unreadable?: readonly Backup[]
 }
@@ -46,15 +38,15 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {avoidsLosses = false, skipsPrimary = false, guest, unreadable = []}: Search,
-): ResultAsync<FoundBackups, Failure> {
-  const {catalog, settings, timing} = autopilot
+  {skipsPrimary = false, guest, unreadable = []}: Search,
+): ResultAsync<Choice | Question, Failure> {
+  const {settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
   // Unsigned backups are accepted in two cases: the user has agreed to recover without a signing key, or the backup is
   // on a Proxmox storage, which stores no signatures.
   const hasKey = hasSigningKey(autopilot)
   const unsigned = new Set<Backup>()
-  const find = async (): Promise<Result<FoundBackups, Failure>> => {
+  const find = async (): Promise<Result<Choice | Question, Failure>> => {
     let found: Backup[] = []
     const failures: string[] = []
     // A guest that is in no bundle was found on the storages, and has no other destinations.
@@ -78,6 +70,7 @@ export function findBackups(
     const [first] = unreadable
     const onStorages = first === undefined ? [stored ?? []].flat() : (guest?.alternatives ?? [])
     found.push(...onStorages.filter((backup) => !found.some(({id}) => id === backup.id)))
+    const history = [...found]
     if (first !== undefined) {
       const wasTried = ({id, place}: Backup) => unreadable.some((other) => other.id === id && other.place === place)
       // The identity of a guest is checked below. The files of another machine may be of another service.
@@ -85,60 +78,66 @@ export function findBackups(
       found = found.filter((backup) => !wasTried(backup) && !isNewer(backup, first) && isSameService(backup))
     }
 
-    // The state database lists problems only for backups made with this config file. For any other backup, read the
-    // problems from its metadata.
-    const findingsAt = ({findings = [], from}: Backup) => [
-      ...catalog.openFindings(service.name),
-      ...(from === undefined ? [] : findings.map(fromRecord)),
-    ]
-    const choose = async (): Promise<Proposal | undefined> => {
+    const choose = async (): Promise<Choice | Question | undefined> => {
       const newest = selectBackup(found, {}, timing.now())
       if (newest === undefined) return undefined
-      const findings = avoidsLosses ? findingsAt(newest) : []
-      const proposal = await chooseAmong(found, newest, {findings, tests: autopilot.testRecord?.list()})
-      for (const {backup} of [proposal, proposal.dilemma ?? []].flat()) {
-        if (guest === undefined || !(await isUnfit(autopilot, backup, guest))) continue
+      const verdict = await chooseAmong(found, newest, evidenceFor(autopilot, service, history, newest))
+      for (const {backup} of optionsOf(verdict)) {
+        const isUnsignedOffer = unsigned.has(backup) && !unsigned.has(newest)
+        if (!isUnsignedOffer && (guest === undefined || !(await isUnfit(autopilot, backup, guest)))) continue
         found = found.filter((other) => other !== backup)
         return choose()
       }
 
-      return proposal
+      return verdict
     }
 
     const choice = await choose()
     if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
-    const chosen = choice.backup
+    const chosen = optionsOf(choice).at(-1)!.backup
     if (unsigned.has(chosen)) {
       const hint = `To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
       return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
-    const held = findingsAt(chosen).flatMap((finding) =>
-      (finding.holds ?? []).flatMap(({run, time}) => {
-        const ofRun = found.filter((backup) => backup.run === run)
-        const backup = selectBackup(ofRun, {}, timing.now()) ?? selectBackup(found, {before: time}, timing.now())
-        return backup !== undefined && !unsigned.has(backup) && isNewer(chosen, backup) ? {finding, backup} : []
-      }),
-    )
-    // Without its held backup, a critical loss would neither be avoided nor reported.
-    const withoutHeld = findingsAt(chosen).filter(
-      ({id, isCritical}) => isCritical && !held.some(({finding}) => finding.id === id),
-    )
-    const [loss] = lossProblems(chosen, withoutHeld)
-    const problem = loss === undefined ? choice.problem : madeAfterLoss(chosen, loss.message)
-    return ok({...choice, ...defined({problem}), held: held.sort((a, b) => a.backup.time - b.backup.time)})
+    return ok(choice)
   }
   return new ResultAsync(find())
 }
 
-/** Returns what is wrong with a chosen backup, including a loss of data that an open notice reports. */
-export function problemWithLosses({backup, held, problem}: FoundBackups): string | undefined {
-  const loss = held.find(({finding}) => isDataLoss({kind: finding.code}))
-  return problem ?? (loss && madeAfterLoss(backup, loss.finding.message))
+/**
+ * A recovery cannot wait for an answer, so it takes the newest offer that is not in doubt, or else the selected backup.
+ * The service then counts as incomplete.
+ */
+export function unattendedChoice(verdict: Choice | Question): Choice {
+  if (!('offers' in verdict)) return verdict
+  const {offers, selected, skipped} = verdict
+  const doubt = `backup ${shortBackupId(selected.backup.id)} is in doubt: ${selected.doubts[0]!.message}`
+  const offer = offers.findLast(({doubts}) => doubts.length === 0)
+  const choice = offer ?? selected
+  const problem = offer === undefined ? doubt : `it lacks the latest changes, because the newer ${doubt}`
+  return {...choice, problem, warnings: [...skipped, ...choice.warnings]}
 }
 
-function madeAfterLoss({id}: Backup, loss: string): string {
-  return `backup ${shortBackupId(id)} was made after a loss: ${loss}`
+/** Returns the commands for the backups of a question that were not chosen. */
+export function otherBackupNotes(service: ServiceSettings, verdict: Choice | Question, chosen: Backup): Note[] {
+  const subject = service.name
+  const others = optionsOf(verdict).filter(({backup}) => backup !== chosen)
+  return others.map(({backup}) => {
+    const id = shortBackupId(backup.id)
+    if (isNewer(chosen, backup)) {
+      const message = `the chosen backup may lack data that the older backup ${id} has`
+      return {subject, message, hint: `To restore that backup: ${restoreCommand(subject, backup.id)}`}
+    }
+
+    const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
+    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', backup.id, ...target])
+    return {
+      subject,
+      message: `anything that only the newer backup ${id} has does not come back`,
+      hint: `To get it: ${command}`,
+    }
+  })
 }
 
 export function hasSigningKey({installation}: Autopilot): boolean {

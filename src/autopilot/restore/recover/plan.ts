@@ -1,9 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {counted} from '../../../domain/text/lines.js'
-import {DAY_MS} from '../../../domain/time/duration.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
@@ -15,8 +13,10 @@ import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
-import {followsCriticalLoss, heldOffer, needsChoice, type Choice, type Offer} from '../choice.js'
-import {findBackups, hasSigningKey, problemWithLosses, restoreCommand, type FoundBackups} from './backups.js'
+import {chooseAmong, optionsOf, type Choice, type Question} from '../choice.js'
+import {evidenceFor} from '../evidence.js'
+import {criticalNotices} from '../problems.js'
+import {findBackups, hasSigningKey, otherBackupNotes, restoreCommand, unattendedChoice} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -42,12 +42,12 @@ interface Planning {
    * copies also pretends that the primary destination is lost.
    */
   readonly isRehearsal?: boolean
-  /** Asks whether to restore an older backup of a service. Absent if the user cannot be asked. */
-  readonly prefersOlder?: ((service: string, newer: Backup, offer: Offer) => Promise<boolean>) | undefined
+  /** Asks which backup of a service to restore. Absent if the user cannot be asked. */
+  readonly ask?: ((service: string, question: Question) => Promise<Choice>) | undefined
 }
 
 interface RecoveryChoice extends Choice {
-  /** The newest backup, if the recovery went far back without asking. Files that survived must match it too. */
+  /** The newest backup, if the recovery went back without asking. Files that survived must match it too. */
   readonly bypassed?: Backup
 }
 
@@ -118,7 +118,9 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       ...defined({moves: planning.moves}),
       problems: cluster?.problems ?? [],
       warnings: [
-        ...[...choices].flatMap(([subject, {skipped}]) => (skipped === undefined ? [] : {subject, message: skipped})),
+        ...[...choices].flatMap(([subject, choice]) =>
+          choice.warnings.filter((message) => message !== choice.problem).map((message) => ({subject, message})),
+        ),
         ...missingSecrets(added),
         ...(mayLackGuests ? [] : unsearched),
         ...warnings,
@@ -206,7 +208,7 @@ function selectServices(
  * steps.
  */
 async function chooseFor(
-  {autopilot, bundle, isRehearsal, prefersOlder}: Planning,
+  {ask, autopilot, bundle, isRehearsal}: Planning,
   service: ServiceSettings,
   manual: Note[],
 ): Promise<Result<RecoveryChoice, Failure>> {
@@ -218,9 +220,12 @@ async function chooseFor(
   }
 
   // The decision to start a discovered guest rests on the configuration in this backup, so no other is planned.
-  if (guest?.discovery !== undefined && guest.backup !== undefined) return ok({backup: guest.backup})
+  if (guest?.discovery !== undefined && guest.backup !== undefined) {
+    const evidence = evidenceFor(autopilot, service, [], guest.backup)
+    return ok(unattendedChoice(await chooseAmong([], guest.backup, evidence)))
+  }
+
   const found = await findBackups(autopilot, service, {
-    avoidsLosses: prefersOlder === undefined,
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
     guest,
   })
@@ -230,29 +235,10 @@ async function chooseFor(
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
-  const {held, latest} = found.value
-  const ask = prefersOlder && ((offer: Offer) => prefersOlder(subject, found.value.backup, offer))
-  const choice = ask === undefined ? unattendedChoice(found.value) : await userChoice(found.value, ask)
+  const verdict = found.value
+  const choice = ask !== undefined && 'offers' in verdict ? await ask(subject, verdict) : unattendedChoice(verdict)
   const {backup} = choice
-  if (isNewer(latest, backup)) {
-    // The loss may have been intended, and the newer backups may have work that came after it.
-    const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
-    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', latest.id, ...target])
-    manual.push({
-      subject,
-      message: 'anything that was added or changed after the held backup does not come back',
-      hint: `To get it from the newest backup: ${command}`,
-    })
-  }
-
-  for (const {backup: earlier, finding} of held.filter((hold) => isNewer(backup, hold.backup))) {
-    const message = `the chosen backup may lack data: ${finding.message}`
-    manual.push({
-      subject,
-      message,
-      hint: `To restore the backup from before that change: ${restoreCommand(subject, earlier.id)}`,
-    })
-  }
+  manual.push(...otherBackupNotes(service, verdict, backup))
 
   // Do not warn that the backup was made with a different config file. That is always the case in a recovery, which
   // uses a temporary copy of the file. Without a signing key, the user has already agreed to trust the destination.
@@ -268,36 +254,16 @@ async function chooseFor(
   }
 
   for (const message of doubts)
-    if (choice.problem?.endsWith(message) !== true) manual.push({subject, message, kind: 'warning'})
+    if (!choice.warnings.some((warning) => warning.endsWith(message))) manual.push({subject, message, kind: 'warning'})
 
-  const isBypassed = ask === undefined && needsChoice(backup, latest) && !followsCriticalLoss(latest)
+  const latest = optionsOf(verdict).at(-1)!.backup
+  const isBypassed = ask === undefined && isNewer(latest, backup) && criticalNotices(latest).length === 0
   return ok({...choice, backup: forPlan(backup), ...(isBypassed && {bypassed: forPlan(latest)})})
 }
 
 function forPlan(backup: Backup): Backup {
   const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
   return needed
-}
-
-/** A recovery cannot wait for an answer, so it settles a dilemma itself. The service then counts as incomplete. */
-function unattendedChoice(found: FoundBackups): Choice {
-  const {dilemma} = found
-  // Only the escape from a critical loss, such as an attack, is worth giving up a component that was repaired.
-  const undoesRepair = dilemma?.tradeoff !== undefined && !followsCriticalLoss(found.backup)
-  if (dilemma === undefined || undoesRepair || followsCriticalLoss(dilemma.backup))
-    return {...found, ...defined({problem: problemWithLosses(found) ?? dilemma?.reason})}
-  const age = counted(Math.round((found.latest.time - dilemma.backup.time) / DAY_MS), 'day')
-  return {...dilemma, problem: `its backup is ${age} older than the newest one, which has a problem: ${dilemma.reason}`}
-}
-
-/** A user who declines an older backup has accepted the loss. */
-async function userChoice(found: FoundBackups, prefers: (offer: Offer) => Promise<boolean>): Promise<Choice> {
-  const offers = found.held.map((hold) => heldOffer(hold, found))
-  const strongest = offers.find(({isAdvised}) => isAdvised !== false) ?? offers[0]
-  const isRepeat = strongest?.backup.run === found.dilemma?.backup.run
-  for (const offer of [found.dilemma, isRepeat ? undefined : strongest])
-    if (offer !== undefined && (await prefers(offer))) return offer
-  return found
 }
 
 function blocked(service: ServiceSettings, {hint, message}: Pick<Note, 'hint' | 'message'>): PlannedService {

@@ -13,7 +13,8 @@ import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
-import {findBackups, problemWithLosses, restoreCommand, type FoundBackups} from './backups.js'
+import {findBackups, otherBackupNotes, restoreCommand, unattendedChoice} from './backups.js'
+import {optionsOf, type Choice, type Question} from '../choice.js'
 import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -56,7 +57,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, problem: planned.problem}
     let attempt: Attempt =
-      recorded.substitute ?? asPlanned ?? attemptOf(yield* findBackups(autopilot, service, {guest}))
+      recorded.substitute ?? asPlanned ?? attemptOf(service, yield* findBackups(autopilot, service, {guest}))
     const {backup} = attempt
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
@@ -71,8 +72,17 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       unreadable.push(attempt.backup)
       const next = await findBackups(autopilot, service, {guest, unreadable})
       if (next.isErr()) break
-      const note = unreadableNote(name, attempt.backup, restored.error, next.value.backup)
-      attempt = {...attemptOf(next.value), skipped: [...(attempt.skipped ?? []), note]}
+      const {backup: selected} = optionsOf(next.value).at(-1)!
+      // The doubts about a copy were settled with its original.
+      const substitute: Attempt = isNewer(attempt.backup, selected)
+        ? attemptOf(service, next.value)
+        : {backup: selected}
+      const note = unreadableNote(name, attempt.backup, restored.error, substitute.backup)
+      attempt = {
+        backup: substitute.backup,
+        problem: substitute.problem ?? attempt.problem,
+        skipped: [...(attempt.skipped ?? []), note, ...(substitute.skipped ?? [])],
+      }
       // An older backup may have folders that the check of the first one did not cover.
       const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
       if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
@@ -92,8 +102,9 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
   })
 }
 
-function attemptOf(found: FoundBackups): Attempt {
-  return {backup: found.backup, problem: problemWithLosses(found)}
+function attemptOf(service: ServiceSettings, verdict: Choice | Question): Attempt {
+  const {backup, problem} = unattendedChoice(verdict)
+  return {backup, problem, ...('offers' in verdict && {skipped: otherBackupNotes(service, verdict, backup)})}
 }
 
 function unreadableNote(subject: string, failed: Backup, cause: Failure, next: Backup): Note {

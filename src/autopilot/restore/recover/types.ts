@@ -37,7 +37,7 @@ export interface PlannedService {
    * yet.
    */
   readonly backup?: Backup
-  /** The newest backup, if the recovery went far back without asking. It has the only copy of the later changes. */
+  /** The newest backup, if the recovery went back without asking. It has the only copy of the later changes. */
   readonly bypassed?: Hold
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
@@ -88,7 +88,7 @@ export interface Attempt {
   readonly backup: Backup
   /** What is wrong with the backup. */
   readonly problem?: string | undefined
-  /** The warnings about the backups that were tried before, and could not be read. */
+  /** The notes about the backups that could not be read, or were not chosen. */
   readonly skipped?: readonly Note[]
 }
 

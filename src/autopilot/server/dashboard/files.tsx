@@ -11,16 +11,19 @@ import {findPath} from '../../restore/browse/listing.js'
 import {findDeleted} from '../../restore/browse/deleted.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
-import {chooseForRestore, type Choice} from '../../restore/choice.js'
+import {chooseForRestore, optionsOf, type Choice, type Question} from '../../restore/choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Pages} from './actions.js'
-import {FilesPage} from './pages/files.js'
+import {BackupQuestionPage, FilesPage} from './pages/files.js'
 import {VersionsPage} from './pages/versions.js'
 
 /** Adds the routes for browsing and downloading the files in a backup. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
   const browser = new FolderBrowser()
-  const chosen = (c: Context, fresh: Autopilot): ResultAsync<Choice & {readonly service: ServiceSettings}, Failure> => {
+  const chosen = (
+    c: Context,
+    fresh: Autopilot,
+  ): ResultAsync<{verdict: Choice | Question; service: ServiceSettings}, Failure> => {
     const name = c.req.param('name')
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
@@ -29,15 +32,21 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
         hint: 'To access the files, restore the backup as a new guest',
       })
     const id = c.req.query('backup')
-    const request = id === undefined ? defined({path: c.req.query('path')}) : {id}
-    return chooseForRestore(fresh, service, request).map((choice) => ({...choice, service}))
+    const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
+    return chooseForRestore(fresh, service, request).map(({verdict}) => ({verdict, service}))
   }
+  const ask = (c: Context, page: 'download' | 'files', {name}: ServiceSettings, question: Question) =>
+    show(
+      c,
+      <BackupQuestionPage service={name} question={question} page={page} path={c.req.query('path')} clock={clock()} />,
+    )
 
   app.get('/services/:name/files', async (c) => {
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
-    const {service, ...choice} = found.value
+    const {service, verdict: choice} = found.value
+    if ('offers' in choice) return ask(c, 'files', service, choice)
     const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
     if (opened.isErr()) return showError(c, opened.error)
     const folder = opened.value
@@ -54,7 +63,9 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
-    const {backup, service} = found.value
+    const {service, verdict} = found.value
+    // This backup only resolves the path. The user chooses among the versions in all backups.
+    const {backup} = optionsOf(verdict).at(-1)!
     const wanted = {wanted: c.req.query('path') ?? '', isExact: true}
     const listed = await findPath(fresh, service, backup, wanted).andThen(({path}) =>
       findVersions(fresh, service, path).map((versions) => ({...versions, path})),
@@ -66,9 +77,11 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
   app.get('/services/:name/download', async (c) => {
     const fresh = autopilot.fresh()
-    const prepared = await chosen(c, fresh).andThen(({backup, service}) =>
-      download(fresh, service, backup, c.req.query('path') ?? ''),
-    )
+    const found = await chosen(c, fresh)
+    if (found.isErr()) return showError(c, found.error)
+    const {service, verdict} = found.value
+    if ('offers' in verdict) return ask(c, 'download', service, verdict)
+    const prepared = await download(fresh, service, verdict.backup, c.req.query('path') ?? '')
     return prepared.match(
       ({content, name, sizeBytes}) => {
         // Abort the connection on a read error. Otherwise the response would end normally, and a truncated download

@@ -1,21 +1,23 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
+import {Hono} from 'hono'
 import {ok, okAsync, type Result} from 'neverthrow'
 import {backupToRestore, type RestoreCommand} from '../../../../src/autopilot/cli/chosen-backup.js'
-import {putBackMissing} from '../../../../src/autopilot/cli/missing-files.js'
 import {isComplete} from '../../../../src/autopilot/cli/output/recovery.js'
 import {planRestore, type RestoreEngine} from '../../../../src/autopilot/cli/restore-action.js'
+import {datesToOffer} from '../../../../src/autopilot/cli/restore-questions.js'
+import {addFiles} from '../../../../src/autopilot/server/dashboard/files.js'
 import type {RestoreRequest} from '../../../../src/autopilot/core/drivers/restorer.js'
 import {PRIMARY} from '../../../../src/autopilot/core/settings/target.js'
 import type {FileEntry} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {planRecovery} from '../../../../src/autopilot/restore/recover/plan.js'
-import {DAY_MS, HOUR_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {HOUR_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {scaled} from '../../../helpers/rounds/scale.js'
 
 const EVENTS = ['ack', 'add', 'break', 'damage', 'delete', 'encrypt', 'fix', 'purge', 'repair', 'wipe'] as const
-/** The pauses between backups, in hours. Those around three days test the limit. */
-const PAUSES = [24, 24, 24, 48, 72, 73, 240]
+/** The pauses between backups, in hours. */
+const PAUSES = [24, 24, 48, 240]
 const SERVICE = serviceNamed('app', {type: 'generic', paths: ['/srv', '/music']})
 const DUMP: FileEntry = {path: '/history/dump.sql', type: 'file', sizeBytes: 4000, modifiedAt: 0, sha256: 'dump'}
 
@@ -29,6 +31,8 @@ interface Made {
   readonly isReadable: boolean
   /** True between a critical loss and its repair or acknowledgement. */
   readonly isTainted: boolean
+  readonly isBroken: boolean
+  readonly paths: readonly string[]
 }
 
 /** What a restore did without a choice by the user. It has no `backup` if it asked for one. */
@@ -60,13 +64,13 @@ class Home extends JobLab {
   #isBroken = false
 
   async begin(): Promise<void> {
-    this.configure({services: [SERVICE], backup: {...this.settings.backup, root: '/mnt/nas', retention: {last: 3}}})
+    this.configure({services: [SERVICE], backup: {...this.settings.backup, root: '/mnt/nas', retention: {last: 10}}})
     Object.assign(this.source('app'), {
       capabilities: {toFolder: true, asNewGuest: false, hasFiles: true, partInPlace: true},
       planRestore: (request: RestoreRequest) => okAsync(this.#plan(request)),
     })
     await this.live([0, 'fix'])
-    // A lasting problem would make every recovery incomplete, which exempts it from the limit of three days.
+    // A lasting problem would make every recovery incomplete, which would exempt it from the property.
     expect(this.findings()).to.eql([])
   }
 
@@ -86,7 +90,14 @@ class Home extends JobLab {
     const replica = this.primary.of('app').at(-1)!
     if (event === 'damage') replica.damage = {message: 'it is truncated'}
     const {id, time} = replica.receipt
-    this.made.push({id, time, isReadable: event !== 'damage', isTainted: this.#intact !== undefined})
+    this.made.push({
+      id,
+      time,
+      isReadable: event !== 'damage',
+      isTainted: this.#intact !== undefined,
+      isBroken: this.#isBroken,
+      paths: this.#files.map(({path}) => path),
+    })
   }
 
   #happen(event: Step[1]): void {
@@ -122,25 +133,38 @@ class Home extends JobLab {
   }
 }
 
-/** Runs a part of the `restore` command with `--yes`. */
-async function restore(home: Home, flags: object, run: (context: RestoreCommand) => Promise<string>): Promise<Outcome> {
+/** Returns a command without a terminal, which calls `endWith` if its exit code is not 0. */
+function unattended(endWith = () => {}): RestoreCommand['command'] {
   const command = {
     prompt: {possible: false},
     format: 'json',
     unwrap: async (result: PromiseLike<Result<unknown, unknown>>) => (await result)._unsafeUnwrap(),
-    present: (value: object) => value,
-    hints: {inFields: (value: object) => value, inText: String},
     withFile: String,
     warning: async () => {},
-    endWith: () => {},
+    endWith,
     fail(kind: string) {
       throw kind === 'usage' ? new ChoiceNeeded() : new Error(kind)
     },
   }
-  const {autopilot} = home
-  const context = {command, autopilot, service: SERVICE, flags: {yes: true, ...flags}, commandFor: () => ''}
+  return command as never
+}
+
+/** The `restore` command takes this step once, before it branches into its routes. */
+async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
+  let isIncomplete = false
+  const command = unattended(() => {
+    isIncomplete = true
+  })
+  const context = {
+    command,
+    autopilot,
+    service: SERVICE,
+    flags: {yes: true, 'dry-run': false, ...flags},
+    commandFor: () => '',
+  }
   try {
-    return {backup: await run(context as unknown as RestoreCommand)}
+    const {id} = await backupToRestore(context)
+    return {backup: id, isIncomplete}
   } catch (error) {
     if (error instanceof ChoiceNeeded) return {}
     throw error
@@ -161,55 +185,115 @@ async function recover({autopilot}: Home): Promise<Outcome> {
   return {backup: plan.services[0]!.backup!.id, isIncomplete: !isComplete(plan)}
 }
 
-const wholeBackup = async (context: RestoreCommand) => (await backupToRestore(context, true)).backup.id
-const missingFiles = async (context: RestoreCommand) => ((await putBackMissing(context)) as {backup: string}).backup
+/** Returns the date that Enter selects in the wizard. */
+async function wizard({autopilot, made}: Home, what: string): Promise<Outcome> {
+  const dates = made.filter(({isReadable}) => isReadable).map(({id}) => ({value: id, text: id}))
+  const [first] = await datesToOffer(unattended(), autopilot, SERVICE, {what, file: undefined}, dates.toReversed())
+  return {backup: made.find(({id}) => id === first!.value)?.id}
+}
 
-const WAYS: Record<string, (home: Home) => Promise<Outcome>> = {
-  'restore --in-place': (home) => restore(home, {'in-place': true}, wholeBackup),
-  'restore --to': (home) => restore(home, {to: '/copy'}, wholeBackup),
-  restore: (home) => restore(home, {'dry-run': true}, missingFiles),
-  'the dashboard, in place': (home) => dashboard(home, {}, true),
-  'the dashboard, to a folder': (home) => dashboard(home, {to: '/copy'}, false),
-  'the dashboard, missing files': (home) => dashboard(home, {}, false),
-  recover,
-  async 'recover on a new machine'(home) {
+async function filePage({autopilot}: Home): Promise<Outcome> {
+  const app = new Hono()
+  const show = (_: unknown, {props}: {props: {choice?: {backup: {id: string}}}}) =>
+    Response.json({backup: props.choice?.backup.id})
+  addFiles(app, autopilot, {clock: () => undefined, show} as never)
+  return (await (await app.request('/services/app/files')).json()) as Outcome
+}
+
+interface Route {
+  readonly run: (home: Home, before: number) => Promise<Outcome>
+  readonly path?: string | undefined
+  readonly isMissingOnly?: boolean
+  readonly usesBefore?: boolean
+}
+
+const ROUTES = new Map<string, Route>()
+for (const [mode, flags] of Object.entries({
+  'missing files': {},
+  '--to': {to: '/copy'},
+  '--in-place': {'in-place': true},
+})) {
+  const isMissingOnly = mode === 'missing files'
+  const inPlace = mode === '--in-place'
+  for (const path of [undefined, '/srv/old', '/srv/new/1.jpg']) {
+    const name = `restore ${mode} of ${path ?? 'everything'}`
+    ROUTES.set(name, {path, isMissingOnly, run: (home) => restore(home, {...flags, path})})
+    const run: Route['run'] = (home, before) => restore(home, {...flags, path, before: {at: new Date(before)}})
+    ROUTES.set(`${name} --before`, {path, isMissingOnly, usesBefore: true, run})
+  }
+
+  ROUTES.set(`dashboard ${mode}`, {
+    isMissingOnly,
+    run: (home) => dashboard(home, mode === '--to' ? {to: '/copy'} : {}, inPlace),
+  })
+  ROUTES.set(`wizard ${mode}`, {isMissingOnly, run: (home) => wizard(home, isMissingOnly ? '/' : mode.slice(2))})
+}
+
+ROUTES.set('dashboard selection', {
+  path: '/srv/old',
+  isMissingOnly: true,
+  run: (home) => dashboard(home, {path0: '/srv/old'}, false),
+})
+ROUTES.set('file page', {run: filePage})
+ROUTES.set('recover', {run: recover})
+ROUTES.set('recover on a new machine', {
+  async run(home) {
     await home.loseState()
     return recover(home)
   },
+})
+
+/** Names a doubt about a backup, from the test's own record and the open notices. */
+function doubtAbout(home: Home, used: Made, {isMissingOnly, path}: Route): string | undefined {
+  if (used.isBroken && path === undefined) return 'a folder was not mounted'
+  if (used.isTainted && path !== '/srv/old') return 'it follows a critical loss'
+  return home.findings().find(({code, holds = [], subject}) => {
+    if (holds[0] === undefined || used.time <= holds[0].time) return false
+    if (code === 'rows-lost') return path === undefined
+    return code === 'files-lost' && (path === undefined ? isMissingOnly : path.startsWith(subject.split(' ')[0]!))
+  })?.message
 }
 
 describe('restores without a choice by the user, after random losses, problems and repairs', () => {
-  it('succeed with no backup that is over three days older than the newest, and never go back into an attack', async () => {
+  it('succeed only with the newest backup that fits, and only if it is not in doubt', async () => {
     const seen = new Set<string>()
     const step = fc.tuple(fc.constantFrom(...PAUSES), fc.constantFrom(...EVENTS))
-    const property = fc.asyncProperty(fc.array(step, {minLength: 1, maxLength: 8, size: 'max'}), async (steps) => {
-      const home = new Home(await memoryDatabase())
-      await home.begin()
-      for (const next of steps) await home.live(next)
-      const newest = home.made.findLast(({isReadable}) => isReadable)!
-      for (const [way, run] of Object.entries(WAYS)) {
-        const {backup, isIncomplete = false} = await run(home)
-        const used = home.made.find(({id}) => id === backup)
-        const rewind = used === undefined ? 0 : newest.time - used.time
-        if (used === undefined || rewind > 3 * DAY_MS) seen.add(`${way}: dilemma`)
-        else if (rewind > 0) seen.add(`${way}: step back`)
-
-        if (!isIncomplete) expect(rewind / DAY_MS, `${way}: days back`).to.be.at.most(3)
-        if (rewind > 0) expect(used!.isTainted, `${way} goes back to a backup after a critical loss`).to.equal(false)
-      }
-    })
-    const size = scaled<{numRuns: number; seed?: number}>({small: {numRuns: 80, seed: 1}, full: {numRuns: 1000}})
-    const examples = OVERLAPPING_LOSSES.map((events): [[number, Step[1]][]] => [events.map((event) => [24, event])])
+    const property = fc.asyncProperty(
+      fc.array(step, {minLength: 1, maxLength: 8, size: 'max'}),
+      fc.nat(7),
+      async (steps, index) => {
+        const home = new Home(await memoryDatabase())
+        await home.begin()
+        for (const next of steps) await home.live(next)
+        const before = home.made[index % home.made.length]!.time + HOUR_MS
+        for (const [name, route] of ROUTES) {
+          const {path = '/', run, usesBefore} = route
+          const inTime = home.made.filter(({isReadable, time}) => isReadable && (!usesBefore || time <= before))
+          const newest = inTime.findLast(({paths}) => paths.some((file) => file.startsWith(path)))!
+          const {backup, isIncomplete} = await run(home, before)
+          const succeeds = backup !== undefined && !isIncomplete
+          seen.add(`${name}: ${succeeds}`)
+          if (!succeeds) continue
+          expect(backup, `the backup of "${name}"`).to.equal(newest.id)
+          expect(doubtAbout(home, newest, route), `"${name}" succeeds despite a doubt`).to.equal(undefined)
+        }
+      },
+    )
+    const size = scaled<{numRuns: number; seed?: number}>({small: {numRuns: 50, seed: 1}, full: {numRuns: 600}})
+    const examples = OVERLAPPING_LOSSES.map((events): [[number, Step[1]][], number] => [
+      events.map((event) => [24, event]),
+      1,
+    ])
     await fc.assert(property, {...size, examples})
-    expect([...seen]).to.have.members(Object.keys(WAYS).flatMap((way) => [`${way}: dilemma`, `${way}: step back`]))
+    expect([...seen]).to.have.members([...ROUTES.keys()].flatMap((name) => [`${name}: true`, `${name}: false`]))
   }).timeout(600_000)
 
-  it('if a folder was unmounted before an attack, restore asks, and recover avoids the encrypted files', async () => {
+  it('if a folder was unmounted before an attack, restore asks, and recover is incomplete', async () => {
     const home = new Home(await memoryDatabase())
     await home.begin()
     for (const event of ['break', 'add', 'add', 'encrypt', 'fix'] as const) await home.live([24, event])
-    expect(await WAYS['restore --in-place']!(home)).to.eql({})
-    expect(await recover(home)).to.eql({backup: home.made[3]!.id, isIncomplete: true})
+    expect(await restore(home, {'in-place': true})).to.eql({})
+    expect(await recover(home)).to.eql({backup: home.made[5]!.id, isIncomplete: true})
   })
 
   it('recover is incomplete if no backup from before an attack is readable', async () => {

@@ -128,15 +128,15 @@ describe('findings in the dashboard', () => {
     return async () => (await request(path, {method: 'POST', body: new URLSearchParams({...values, finding})})).status
   }
 
-  it('a restore that would go back more than three days links to both backups, and cannot be confirmed', async () => {
+  it('a restore of a backup in doubt links to both backups, and cannot be confirmed', async () => {
     const old = receiptOf(100)
     store(old)
     autopilot.catalog.saveFinding({...NOTICE, isCritical: true, holds: [{run: old.run, time: old.time}]})
     const page = await get('/services/db/do/restore-in-place')
     expect(page)
       .to.contain('Choose the backup to restore')
-      .and.match(/restore-in-place\?backup=backup-1"[^>]*>Use the newer backup/)
-      .and.match(/restore-in-place\?backup=backup-100"[^>]*>Use the older backup/)
+      .and.match(/restore-in-place\?backup=backup-1"[^>]*>Use backup 2/)
+      .and.match(/restore-in-place\?backup=backup-100"[^>]*>Use backup 1/)
       .and.match(/<button[^>]* disabled[^>]* data-confirm/)
   })
 

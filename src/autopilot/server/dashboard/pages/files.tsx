@@ -5,10 +5,11 @@ import {shellWord} from '../../../../domain/text/shell-words.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
-import type {Choice} from '../../../restore/choice.js'
+import type {Choice, Question} from '../../../restore/choice.js'
+import {questionTexts} from '../../../restore/question.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
-import {actionUrl, servicePath} from '../components/links.js'
+import {actionUrl, filesUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {pathField, selectionFields} from '../selection.js'
 
@@ -34,8 +35,34 @@ export function pageUrl(
   return `${servicePath(service, page)}?${new URLSearchParams({backup, path}).toString()}`
 }
 
+interface QuestionProps extends Pick<FilesProps, 'clock' | 'service'> {
+  readonly question: Question
+  readonly page: 'download' | 'files'
+  readonly path: string | undefined
+}
+
+/** Asks which backup to open. The links of the file pages name their backup, which would settle a doubt unasked. */
+export function BackupQuestionPage({clock, page, path, question, service}: QuestionProps) {
+  const {options, reasons} = questionTexts(question, (time) => clock.dateAndAge(time))
+  const link = (backup: string): string =>
+    path === undefined ? filesUrl(service, backup) : pageUrl(service, page, backup, path)
+  return (
+    <Page title={`Files of ${service}`} section="/">
+      <h1>Which backup of {service}?</h1>
+      {reasons.map((reason) => (
+        <p>{reason}</p>
+      ))}
+      {options.map(({choice, text}) => (
+        <p>
+          <a href={link(choice.backup.id)}>{text}</a>
+        </p>
+      ))}
+    </Page>
+  )
+}
+
 export function FilesPage({choice, clock, deleted, folder: {entries, path: folder}, service}: FilesProps) {
-  const {backup, problem, skipped} = choice
+  const {backup} = choice
   const link = (path: string): string => pageUrl(service, 'files', backup.id, path)
   const segments = folder.split('/').filter((segment) => segment !== '')
   const {found = [], unsearched = 0, warnings = []} = deleted?.unwrapOr(undefined) ?? {}
@@ -55,7 +82,7 @@ export function FilesPage({choice, clock, deleted, folder: {entries, path: folde
           <a href={link(`/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
         ))}
       </nav>
-      {[skipped, problem, unknown, ...warnings].map((warning) => warning && <p>Warning: {warning}</p>)}
+      {[...choice.warnings, unknown, ...warnings].map((warning) => warning && <p>Warning: {warning}</p>)}
       <p class="quiet">To see the earlier versions of a file, click its name.</p>
       {found.filter((list) => list.entries.length > 0).length > 1 && (
         <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>

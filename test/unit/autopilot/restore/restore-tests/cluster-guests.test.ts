@@ -9,7 +9,8 @@ import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import type {Backup} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
-import {chooseAmong} from '../../../../../src/autopilot/restore/choice.js'
+import {chooseAmong, optionsOf} from '../../../../../src/autopilot/restore/choice.js'
+import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
 import {reviewTests} from '../../../../../src/autopilot/restore/restore-tests/reminders.js'
 import {testReport} from '../../../../../src/autopilot/restore/restore-tests/report.js'
 import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
@@ -110,11 +111,13 @@ describe('the record of backup tests', () => {
     await fc.assert(property, {numRuns: 25, seed: 1})
   })
 
-  it('makes a restore skip a backup that failed its test', async () => {
+  it('makes a restore ask about a backup that failed its test', async () => {
     const [newest, older] = [10, 34].map((age) => ({id: backup(age).volume, run: `${age}`, time: -age}) as Backup)
-    const choice = await chooseAmong([newest!, older!], newest!, {tests: [backupTest({result: 'failed'})]})
-    expect(choice.backup).to.equal(older)
-    expect(choice.skipped).to.contain('it failed its test')
+    const {catalog, settings} = (await JobLab.create()).autopilot
+    const testRecord = {list: () => [backupTest({result: 'failed'})]}
+    const evidence = evidenceFor({catalog, settings, testRecord} as never, settings.services[0]!, [], newest!)
+    const verdict = await chooseAmong([newest!, older!], newest!, evidence)
+    expect(optionsOf(verdict).map((option) => option.backup)).to.eql([older, newest])
   })
 
   describe('in the daemon', () => {

@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
-import type {FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
+import type {Backup, FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {
   OriginalGuestFacts,
   RestoreRequest,
@@ -15,6 +15,7 @@ import {testHistory} from '../../../../../src/autopilot/backup/catalog/test-outc
 import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
 import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
 import type {BackupTarget} from '../../../../../src/autopilot/core/settings/target.js'
@@ -242,6 +243,20 @@ describe('restore tests', () => {
       kind: 'check-failed',
       message: 'restore: the restore test restored no files',
     })
+  })
+
+  it('a failed file test counts against only its backup, until that backup passes', async () => {
+    const autopilot = new StubAutopilot({database, settings: DEFAULTS, state, timing: clock})
+    const hasFailed = (id: string): boolean => {
+      const backup = {id} as Backup
+      return evidenceFor(autopilot, photos, [], backup).failedTest(backup) !== undefined
+    }
+    fileList = [{...CAT, sizeBytes: 5}]
+    await test(photos)
+    expect(['photos-1', 'photos-2'].map(hasFailed)).to.deep.equal([true, false])
+    fileList = [CAT]
+    await test(photos)
+    expect(hasFailed('photos-1')).to.equal(false)
   })
 
   it('a file test fails if a file is missing, or differs in its checksum or size', async () => {

@@ -1,0 +1,51 @@
+import {asTime} from '../../cli/output/human.js'
+import {printable} from '../../cli/output/text-width.js'
+import {terminalWidth, wrapProse} from '../../cli/output/wrap.js'
+import type {Backup} from '../core/state/catalog-records.js'
+import {shortBackupId} from '../backup/catalog/selection.js'
+import type {Choice, Question} from '../restore/choice.js'
+import {questionTexts} from '../restore/question.js'
+import type {RestoreCapabilities} from '../core/drivers/restorer.js'
+import type {BaseCommand} from '../../cli/base-command.js'
+
+/** Says what a restore does with data that is newer than the backup. */
+export function newerDataText({partInPlace}: RestoreCapabilities, inPlace: boolean): string {
+  if (!inPlace) return 'Your current data stays as it is.'
+  return partInPlace ? 'Newer files are moved aside, not deleted.' : 'The backup replaces all newer changes.'
+}
+
+/** Asks which backup to restore, without a default. Ends the command if the question is cancelled. */
+export async function askBackup(
+  command: BaseCommand,
+  service: string,
+  question: Question,
+  newerData: string,
+): Promise<Choice> {
+  const {options, reasons} = questionTexts(question, localDate)
+  const numbered = options.map(({text}, index) => `  ${index + 1}. ${text}`)
+  const lines = [...reasons, ...numbered, newerData].map((line) => printable(line))
+  // The user needs these lines to answer, even with --quiet.
+  const {stderr} = command.runtime
+  command.progress.stop()
+  stderr.write(`${wrapProse(lines.join('\n'), terminalWidth(stderr))}\n`)
+  for (;;) {
+    const answer = await command.unwrap(
+      command.prompt.text(`Which backup of ${service} (1-${options.length})?`, '--backup'),
+    )
+    const option = options[Number(answer) - 1]
+    if (option !== undefined) return option.choice
+  }
+}
+
+/** @param time in ms since 1970 */
+export function localDate(time: number): string {
+  return asTime(new Date(time).toISOString())
+}
+
+/**
+ * Adds the backup's date to a restore plan if the backup is a restic snapshot. The IDs of other backups already show
+ * the date.
+ */
+export function withDate(plan: string, {id, time}: Backup): string {
+  return shortBackupId(id) === id ? plan : `${plan}\nthe backup is from ${localDate(time)}`
+}

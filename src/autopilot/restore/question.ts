@@ -1,0 +1,48 @@
+import {optionsOf, type Choice, type Question} from './choice.js'
+import type {Problem} from './problems.js'
+
+interface QuestionTexts {
+  /** The skipped backups, and one sentence for each doubt. */
+  readonly reasons: readonly string[]
+  /** The date and the contents of each backup, oldest first. */
+  readonly options: readonly {readonly choice: Choice; readonly text: string}[]
+}
+
+/**
+ * Words a question for the terminal and the dashboard.
+ * @param dateOf formats a time in ms since 1970
+ */
+export function questionTexts(question: Question, dateOf: (time: number) => string): QuestionTexts {
+  const {backup, doubts} = question.selected
+  const reasons = doubts.map(({message, noticedAt}) =>
+    noticedAt === undefined
+      ? `The backup of ${dateOf(backup.time)} has a problem: ${message}.`
+      : `${message}, noticed on ${dateOf(noticedAt)}.`,
+  )
+  const options = optionsOf(question).map((choice) => {
+    const avoided = doubts.filter(({key, kind}) => !choice.doubts.some((own) => own.kind === kind && own.key === key))
+    const contents = new Set([
+      ...avoided.map((doubt) => phrases(doubt).before),
+      ...choice.doubts.map((doubt) => phrases(doubt).after),
+    ])
+    return {choice, text: [dateOf(choice.backup.time), ...contents].join(', ')}
+  })
+  return {reasons: [...question.skipped, ...reasons], options}
+}
+
+/** Describes a backup from before a doubt, and one that has it. */
+function phrases({component, kind, message}: Problem): {before: string; after: string} {
+  if (kind === 'test') return {before: 'with no failed restore test', after: 'which failed its restore test'}
+  if (kind !== 'loss') {
+    const name = component?.name ?? 'data'
+    return {before: `with ${name} from before the problem`, after: `with ${name} missing or incomplete`}
+  }
+
+  // A notice records its counts only in its message, which `treeNotice` words.
+  const [, changed, how] = /^(\d+) of \d+ files in .* were ((?:deleted or )?overwritten), /.exec(message) ?? []
+  if (how !== undefined)
+    return {before: `before the ${changed} files were ${how}`, after: `with the ${changed} files ${how}`}
+  const [, lost] = / lost (\d+) of \d+ files/.exec(message) ?? []
+  if (lost !== undefined) return {before: `before the ${lost} files were lost`, after: `without the ${lost} lost files`}
+  return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
+}

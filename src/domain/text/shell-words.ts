@@ -1,7 +1,8 @@
 /** Quotes a word for a POSIX shell, if necessary. */
 export function shellWord(word: number | string): string {
   const text = String(word)
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
+  // zsh replaces `=ls` with the path of that program.
+  return /^(?!=.)[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
 }
 
 /** Joins words to a command line for a POSIX shell. The first word must be a program, not `A=b`. */

@@ -9,6 +9,8 @@ import ts from 'typescript'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const COMMANDS = path.join(root, 'src/commands')
+/** The fields whose commands `jsonOutput` lists in `suggestions`. */
+const ADVICE_FIELDS = new Set(['advice', 'fix', 'hint', 'next', 'nextSteps'])
 
 /**
  * Returns the text of the file: the sorted top-level fields by command ID. Commands that compute a static
@@ -48,7 +50,15 @@ function fieldsOf(checker, type) {
   // `--dry-run` and `--print-native` print a plan instead of the result.
   if (type.getProperty('dryRun') !== undefined || type.symbol?.name === 'NativeScript') return []
   const fields = type.getProperties().filter((property) => !isPlaceholder(property))
-  return fields.map(({name}) => name).sort()
+  const names = fields.map(({name}) => name)
+  if (fields.some((field) => ADVICE_FIELDS.has(field.name) && holdsAdvice(checker, checker.getTypeOfSymbol(field))))
+    names.push('suggestions')
+  return names.sort()
+}
+
+function holdsAdvice(checker, type) {
+  if (checker.isArrayType(type)) return holdsAdvice(checker, checker.getTypeArguments(type)[0])
+  return type.isUnion() ? type.types.some((member) => holdsAdvice(checker, member)) : type.symbol?.name === 'Advice'
 }
 
 /** The result of every change extends `TaskResult`. A change that starts a task declares these fields itself. */

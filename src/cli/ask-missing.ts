@@ -1,6 +1,5 @@
 import type {Command} from '@oclif/core'
 
-import {shellLine} from '../domain/text/shell-words.js'
 import {CachedNames} from './completion/complete.js'
 import {valuesOf} from './completion/values.js'
 import {askQuestions, type Answers, type Choice, type Question} from './terminal/questions.js'
@@ -14,7 +13,7 @@ export interface Typed {
 }
 
 interface Line {
-  /** The program and command name, e.g. `homelab proxmox vm show`. */
+  /** The name of the command, e.g. `proxmox vm show`. */
   readonly words: readonly string[]
   readonly command: Pick<Command.Class, 'args' | 'flags'>
   /** Folder of the package. */
@@ -41,7 +40,7 @@ export async function askMissing(
   own: readonly Question[],
 ): Promise<Completed | undefined> {
   const names = new CachedNames(root, folder, typed.flags['context'] as string | undefined)
-  const id = words.slice(1).join(' ')
+  const id = words.join(' ')
   const valuesFor =
     (key: string) =>
     (answers: Answers): Choice[] => {
@@ -95,11 +94,6 @@ function answersIn({args, flags}: Typed): Answers {
       value === undefined || value === false ? [] : [[key, [value].flat().map(String)]],
     ),
   )
-}
-
-/** The complete command line, which the user can copy. */
-export function lineWith({words}: Pick<Line, 'words'>, argv: readonly string[]): string {
-  return shellLine([...words, ...argv])
 }
 
 const isArgument = (key: string): boolean => !/^(--|\?)/.test(key)

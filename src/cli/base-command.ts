@@ -6,7 +6,7 @@ import type {FilteredList} from '../domain/access/filtered-lists.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
 import type {TaskReport} from '../domain/task/task.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../domain/text/advice.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Pve} from '../repositories/pve.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
@@ -22,7 +22,6 @@ import {typedContext} from './leading-context.js'
 import type {OutputFormat, View} from './output/format.js'
 import {Hints} from './output/hints.js'
 import {reportFailure} from './output/report.js'
-import {printableLines} from './output/text-width.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
 import {Printer} from './printer.js'
 import {environmentOf} from './process/environment.js'
@@ -40,7 +39,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   readonly runtime: Runtime = runtimeOf(this.config)
   readonly interruption = new Interruption()
-  /** Errors, notes, warnings and JSON use this automatically. Text for stdout must use it for its own suggestions. */
+  /** Adapts the suggested commands in everything that this class prints. */
   hints = new Hints(this.runtime.platform, typedContext(this.argv))
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
@@ -226,7 +225,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       await rm(names, {force: true, recursive: true}).catch(() => {})
     })
     const {hints, interruption, progress, runtime} = this
-    const onWarning = (text: string): void => void this.#printer.warnings.push(text)
+    const onWarning = (text: Prose): void => void this.#printer.warnings.push(text)
     const connection = this.#session.connectionNotes
     return waitOptionsFrom(flags, {runtime, interruption, progress, connection, hints, onWarning})
   }
@@ -240,46 +239,45 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const warned = tasks.find(({outcome}) => outcome !== 'ok')
     if (flags['warnings-as-errors'] !== true || warned === undefined) return
     this.fail('warnings-as-errors', `finished with warnings: ${(warned.warnings ?? [warned.exitStatus]).join('; ')}`, {
-      hint: `To see the log: homelab proxmox task log ${shellWord(warned.upid)}`,
+      hint: prose`To see the log: ${homelab`proxmox task log ${warned.upid}`}`,
       upid: warned.upid,
       details: {result},
     })
   }
 
   /** Prints a line immediately, for streaming output; only in the format `table`. */
-  protected line(text: string): void {
-    if (this.format === 'table') this.runtime.stdout.write(`${printableLines(text)}\n`)
+  protected line(text: Prose): void {
+    if (this.format === 'table') this.runtime.stdout.write(`${wrapProse(this.hints.adapt(text), undefined)}\n`)
   }
 
   /** Like `line`, for prose, which is wrapped on a terminal. */
-  protected paragraph(text: string): void {
-    this.line(wrapProse(text, terminalWidth(this.runtime.stdout)))
+  protected paragraph(text: Prose): void {
+    this.line(wrapProse(this.hints.adapt(text), terminalWidth(this.runtime.stdout)))
   }
 
   /** Prints a note to stderr, unless `--quiet` is set. */
-  note(text: string): void {
-    this.noteVerbatim(this.hints.inText(text))
-  }
-
-  /** Like `note`, for text that quotes a server or a guest, such as a plan. */
-  noteVerbatim(text: string): void {
-    void this.#session.part?.warn(text)
-    if (!this.globals.quiet) this.progress.note(text)
+  note(text: Prose): void {
+    const adapted = this.hints.adapt(text)
+    void this.#session.part?.warn(adapted)
+    if (!this.globals.quiet) this.progress.note(adapted)
   }
 
   /** Prints a part of the result that is not data to stderr; only in the format `table`, because the others include it. */
-  remark(text: string): void {
-    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(text)}\n`)
+  remark(text: Prose): void {
+    const {stderr} = this.runtime
+    // Text without commands may quote a guest's output, so it keeps its lines.
+    const width = typeof text === 'string' ? undefined : terminalWidth(stderr)
+    if (this.format === 'table') stderr.write(`${wrapProse(this.hints.adapt(text), width)}\n`)
   }
 
   /** Prints details to stderr, with `--verbose`. */
-  detail(text: string): void {
-    if (this.globals.verbose || this.globals.debug) this.progress.note(text)
+  detail(text: Prose): void {
+    if (this.globals.verbose || this.globals.debug) this.progress.note(this.hints.adapt(text))
   }
 
   /** Prints a warning to stderr, unless `--quiet` is set. */
-  warning(text: string): Promise<void> {
-    return this.#printer.warnVerbatim(this.hints.inText(text))
+  warning(text: Prose): Promise<void> {
+    return this.#printer.warn(text)
   }
 
   /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */

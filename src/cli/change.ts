@@ -1,7 +1,6 @@
 import {defined} from '../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../domain/failure.js'
 import {nativeScript, type NativeLine} from '../domain/guest/native-command.js'
-import {shellLine} from '../domain/text/shell-words.js'
 import {formatDuration} from '../domain/time/duration.js'
 import {fanOut, targetResult, type TargetResult} from '../services/operation/fan-out.js'
 import type {BaseCommand} from './base-command.js'
@@ -9,6 +8,7 @@ import {failedText, resultsOf, showResults, type Results} from './output/results
 
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import type {TaskReport} from '../domain/task/task.js'
+import {homelab, joinProse, prose, type Prose} from '../domain/text/advice.js'
 import type {ApplyOptions, Plan, TaskResult} from '../services/operation/plan.js'
 import type {
   confirmFlags,
@@ -50,7 +50,7 @@ export interface PlannedTarget<T, P extends object, D extends TaskResult> {
   readonly target: T
   readonly plan: Result<Plan<P, D>, Failure>
   /** Describes the change, or why it is refused. */
-  readonly text: string
+  readonly text: Prose
 }
 
 /** Targets that are changed at the same time. */
@@ -81,11 +81,11 @@ export interface ChangeTargets<T, P extends object, D extends TaskResult> {
 
 /** Texts that describe a change to the user. */
 export interface ChangeText<P extends object, D extends TaskResult, T = unknown> {
-  planned(preview: P, target: T): string
+  planned(preview: P, target: T): Prose
   /** Describes why a target is refused. Default: the error. */
-  refused?(failed: Failure, target: T): string
+  refused?(failed: Failure, target: T): Prose
   /** @param seconds from the start of the command until this target was done */
-  done(result: D, seconds: number): string
+  done(result: D, seconds: number): Prose
   /** Shown while the change is made: `download debian-13.iso`. */
   readonly progress?: string
   /** Question before the change is made: `Delete this file?`, or a function that asks. */
@@ -97,9 +97,9 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
   /** Converts each of several results to its row for `-o csv`, `-o name` and similar formats. */
   readonly row?: ((result: object) => object) | undefined
   /** Problems that remain although the change was made. They are printed as warnings, and the exit code is 9. */
-  problems?(result: D): readonly string[]
+  problems?(result: D): readonly Prose[]
   /** The last line about several targets. */
-  summary?(results: Results<D>, started: number): string
+  summary?(results: Results<D>, started: number): Prose
 }
 
 /** Makes one change: shows a preview, asks for confirmation if data is lost, and reports the result. */
@@ -177,7 +177,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const {hints} = this.command
     const plan = (await change.plan(target)).mapErr((failed) => hints.inFields(failed))
     const shown = plan.match(
-      ({preview}) => text.planned(hints.inFields(preview), target),
+      ({preview}) => text.planned(preview, target),
       (error) => text.refused?.(error, target) ?? failedText({target: change.nameOf(target), error}),
     )
     this.#planned.set(target, {target, plan, text: shown})
@@ -191,7 +191,7 @@ class Change<T, P extends object, D extends TaskResult> {
   private async ask(planned: readonly PlannedTarget<T, P, D>[]): Promise<void> {
     const {answer, question = ''} = this.text
     if (typeof question === 'function') return question(planned)
-    for (const {text} of planned) this.command.noteVerbatim(text)
+    for (const {text} of planned) this.command.note(text)
     await confirm(this.command, question, this.flags, answer)
   }
 
@@ -200,7 +200,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const {change, command, text} = this
     const stages = await this.stages()
     const isStaged = stages.length > 1
-    const lines: string[] = []
+    const lines: Prose[] = []
     const previews: TargetResult<Preview<P>>[] = []
     for (const [index, {targets, title}] of stages.entries()) {
       if (isStaged && title !== undefined) lines.push(`${title}:`)
@@ -217,7 +217,7 @@ class Change<T, P extends object, D extends TaskResult> {
       }
     }
 
-    const view = {text: lines.join('\n'), ...defined({nameKey: text.nameKey})}
+    const view = {text: joinProse(lines, '\n'), ...defined({nameKey: text.nameKey})}
     if (change.several) return showResults(command, previews, change.targets.length, view, {row: text.row})
     const [only] = valuesOf(previews)
     // Only an interruption leaves a single target without a plan.
@@ -237,8 +237,8 @@ class Change<T, P extends object, D extends TaskResult> {
       .andTee((done) => this.#seconds.set(done, this.command.elapsedSeconds))
   }
 
-  private doneText(done: D): string {
-    return this.text.done(this.command.hints.inFields(done), this.#seconds.get(done) ?? 0)
+  private doneText(done: D): Prose {
+    return this.text.done(done, this.#seconds.get(done) ?? 0)
   }
 
   private async makeOne(target: T): Promise<D> {
@@ -256,10 +256,10 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   /** The text for stdout. With `--no-wait` it has only task IDs, for `task wait $(…)`, and other lines go to stderr. */
-  private output(lines: readonly string[], done: readonly D[]): string {
-    if (this.flags.wait !== false) return lines.join('\n')
+  private output(lines: readonly Prose[], done: readonly D[]): Prose {
+    if (this.flags.wait !== false) return joinProse(lines, '\n')
     const upids = done.flatMap(({upid}) => upid ?? [])
-    for (const line of lines) if (!upids.includes(line)) this.command.remark(line)
+    for (const line of lines) if (!upids.includes(String(line))) this.command.remark(line)
     return upids.join('\n')
   }
 
@@ -308,7 +308,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const open = isStopped ? [...new Set([...left, ...running])] : stopped === undefined ? started : []
     if (open.length > 0) {
       const what = isStopped ? `${stopped}; to wait for the running tasks` : 'to wait for these tasks'
-      command.note(`${what}: homelab proxmox task wait ${shellLine(open)}`)
+      command.note(prose`${what}: ${homelab`proxmox task wait ${open}`}`)
     }
 
     if (!isStopped) command.checkWarnings(flags, tasksOf(values), resultsOf(done, requested))

@@ -2,6 +2,7 @@ import type {Command, Interfaces} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import type {AppEnvironment} from '../config/locations.js'
 import type {failure, Failure} from '../domain/failure.js'
+import {homelab} from '../domain/text/advice.js'
 import type {Typed} from './ask-missing.js'
 import {CommandError} from './command-error.js'
 import {hintsFor} from './connect.js'
@@ -162,16 +163,16 @@ export class CommandParser {
     this.flags ??= commonFlagsOf(typed)
     const own = await this.hooks.questions(typed)
     if (!(complete instanceof Error) && own.length === 0) return complete
-    const {askMissing, lineWith} = await import('./ask-missing.js')
+    const {askMissing} = await import('./ask-missing.js')
     const {commandWords, config, signal} = this.command
-    const {bin, cacheDir, root} = config
-    const line = {words: [bin, ...commandWords], command: this.definition, root, names: `${cacheDir}/names`, signal}
+    const {cacheDir, root} = config
+    const line = {words: commandWords, command: this.definition, root, names: `${cacheDir}/names`, signal}
     this.command.progress.stop()
     const completed = await askMissing(line, typed, own)
     if (completed === undefined) return this.command.fail('interrupted', 'cancelled')
     await this.hooks.answered(completed.answers)
     const all = [...argv, ...completed.words]
-    this.command.note(`$ ${lineWith(line, all)}`)
+    this.command.note(`$ ${String(this.command.hints.adapt(homelab`${commandWords} ${all}`))}`)
     return parse(input, all)
   }
 
@@ -198,12 +199,11 @@ export class CommandParser {
   }
 
   #commandLine(): CommandLine {
-    const id = this.#id.replaceAll(':', ' ')
     const flags = Object.entries({...this.definition.flags, ...this.definition.baseFlags}).flatMap(([name, flag]) =>
       flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],
     )
     return {
-      command: `${this.command.config.bin} ${id}`.trim(),
+      command: this.command.commandWords.filter(Boolean),
       flags,
       args: Object.keys(this.definition.args),
       argv: this.command.argv,

@@ -12,7 +12,7 @@ import {resolveSecret} from '../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
 import type {Secret} from '../domain/text/secret.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import {openConnection, type Connection} from '../proxmox/connection.js'
 import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
 import type {EndpointCache} from '../proxmox/endpoint-memory.js'
@@ -185,7 +185,7 @@ function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Cr
     }
 
     return failAsync('authentication', `context "${context.name}" has no user or API token`, {
-      hint: `to log in: homelab auth login ${context.endpoints[0] ?? 'URL'} --name ${shellWord(context.name)}`,
+      hint: prose`to log in: ${homelab`auth login ${context.endpoints[0] ?? 'URL'} --name ${context.name}`}`,
     })
   }
 
@@ -196,7 +196,7 @@ function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Cr
       /^[!-~]+$/.test(login.id + secret.reveal())
         ? ok<Credentials, Failure>({kind: 'token', id: login.id, secret})
         : fail('config-invalid', `the API token of context "${context.name}" contains invalid characters`, {
-            hint: 'copy its ID and secret again, or log in: homelab auth login',
+            hint: prose`copy its ID and secret again, or log in: ${homelab`auth login`}`,
           }),
     )
   }
@@ -237,7 +237,7 @@ async function withSavedTicket(
   const known = saved.load(runtime.now())
   if (known === undefined && isOneOfSeveral === true) {
     return fail('authentication', `the password of ${username} is needed`, {
-      hint: 'to enter it: homelab proxmox node list',
+      hint: prose`to enter it: ${homelab`proxmox node list`}`,
     })
   }
 
@@ -245,7 +245,7 @@ async function withSavedTicket(
     known === undefined
       ? await prompt.secret(
           `Password of ${username}`,
-          'passwordFile, passwordEnv or passwordCommand in the configuration, or an API token: homelab auth login',
+          prose`passwordFile, passwordEnv or passwordCommand in the configuration, or an API token: ${homelab`auth login`}`,
         )
       : ok(known)
   const onTicket = (ticket: Secret | undefined): void => saved.save(ticket, runtime.now())

@@ -1,5 +1,5 @@
 import {ListCommand} from './list-command.js'
-import {terminalWidth, wrapProse} from './output/wrap.js'
+import {terminalWidth, wrapHelp} from './output/wrap.js'
 
 /** Help is wrapped also in a pipe, as oclif does, because it is usually read in a pager. */
 const DEFAULT_WIDTH = 80
@@ -15,7 +15,7 @@ export abstract class HelpListCommand<Row extends object> extends ListCommand<Ro
     const indent = Math.max(...entries.map(({term}) => term.length)) + 2
     const width = (terminalWidth(this.runtime.stdout) ?? DEFAULT_WIDTH) - indent
     const lines = entries.flatMap(({meaning, term}) =>
-      wrapProse(meaning, width, '')
+      wrapHelp(meaning, width)
         .split('\n')
         .map((line, index) => (index === 0 ? term : '').padEnd(indent) + line),
     )

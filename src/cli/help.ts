@@ -5,7 +5,7 @@ import {stripVTControlCharacters} from 'node:util'
 
 import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
-import {wrapProse} from './output/wrap.js'
+import {wrapHelp} from './output/wrap.js'
 import {misplacedFlag} from './remote-command.js'
 import {resultFieldsOf} from './result-fields.js'
 
@@ -128,9 +128,9 @@ export class CommandPage extends CommandHelp {
     return padding + super.renderList(rows, options)
   }
 
-  /** oclif would also break commands and links. */
+  /** oclif would also break quoted commands and links. */
   override wrap(body: string, spacing = this.indentSpacing): string {
-    return wrapProse(this.render(body), this.opts.maxWidth - spacing, '')
+    return wrapHelp(this.render(body), this.opts.maxWidth - spacing)
   }
 
   protected override sections() {

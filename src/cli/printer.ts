@@ -2,6 +2,7 @@ import type {Command} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import {defined} from '../domain/defined.js'
 import type {Failure} from '../domain/failure.js'
+import type {Prose} from '../domain/text/advice.js'
 import type {Output} from './all-contexts/merge.js'
 import type {CommandParser} from './command-parser.js'
 import type {GlobalFlags} from './global-flags.js'
@@ -25,7 +26,7 @@ interface Host {
   readonly runtime: Runtime
   readonly signal: AbortSignal
   unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
-  note(text: string): void
+  note(text: Prose): void
   printError(failed: Failure, withDocument?: boolean): Promise<void>
 }
 
@@ -36,7 +37,7 @@ export class Printer {
   /** Failures that the result describes, such as those of single targets. */
   resultErrors: readonly Failure[] = []
   /** Warnings from tasks that succeeded. */
-  readonly warnings: string[] = []
+  readonly warnings: Prose[] = []
 
   constructor(
     private readonly command: Host,
@@ -61,10 +62,12 @@ export class Printer {
   }
 
   outputOf(result: object): Output {
-    const value = this.command.hints.inFields(result)
-    const {rows} = this.view
-    const shownRows = rows === (result as unknown) ? (value as unknown[]) : this.command.hints.inFields(rows)
-    return {value, view: {...this.view, ...defined({rows: shownRows})}, exitCode: this.exitCode}
+    const {hints} = this.command
+    const value = hints.inFields(result)
+    const {footer, headline, rows, text} = this.view
+    const shownRows = rows === (result as unknown) ? (value as unknown[]) : hints.inFields(rows)
+    const texts = hints.inFields({footer, headline, text})
+    return {value, view: {...this.view, ...defined({...texts, rows: shownRows})}, exitCode: this.exitCode}
   }
 
   renderOptions(): RenderOptions {
@@ -72,6 +75,7 @@ export class Printer {
     return {
       format: this.command.format,
       header: !(this.parser.flags?.['no-header'] ?? false),
+      hints: this.command.hints,
       signal: this.command.signal,
       ...(this.parser.flags?.jq === undefined ? {} : {jq: this.parser.flags.jq}),
       ...(this.parser.flags?.columns === undefined ? {} : {columns: this.parser.flags.columns}),
@@ -84,10 +88,11 @@ export class Printer {
   }
 
   async #printWarnings(): Promise<void> {
-    for (const text of this.warnings.splice(0)) await this.warnVerbatim(text)
+    for (const text of this.warnings.splice(0)) await this.warn(text)
   }
 
-  async warnVerbatim(text: string): Promise<void> {
+  async warn(warning: Prose): Promise<void> {
+    const text = this.command.hints.adapt(warning)
     if (this.session.part !== undefined) return this.session.part.warn(text)
     if (!this.command.globals.quiet) await reportLine('warning', text, this.command.runtime)
   }

@@ -1,7 +1,7 @@
 import type {Interfaces} from '@oclif/core'
 import {dictionary} from '../domain/dictionary.js'
 import {failure, type Failure} from '../domain/failure.js'
-import {shellLine} from '../domain/text/shell-words.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import {takesValue} from './flag-values.js'
 
 /** The commands that run a command in a guest. This is a table because it is needed before a command is loaded. */
@@ -45,9 +45,9 @@ export function misplacedFlag(
   const name = /^(--[^=]*|-.)/s.exec(flag)?.[0]
   const ownWords = argv.slice(0, start)
   const guest = hasSelector ? ownWords : [argv[positions[0]!]!]
-  const line = shellLine(['homelab', ...id.split(':'), ...guest, '--', argv[start]!])
+  const line = homelab`${id.split(':')} ${guest} -- ${argv[start]!} ...`
   const failed = failure('usage', `cannot tell whether ${name} is for homelab or for "${argv[start]}"`, {
-    hint: `Put the flags of homelab before --, and the whole command after it: ${line} …`,
+    hint: prose`Put the flags of homelab before --, and the whole command after it: ${line}`,
   })
   return {failed, ownWords}
 }
@@ -61,5 +61,5 @@ export function withSeparatorHint(
 ): Failure {
   if (platform !== 'win32' || failed.kind !== 'usage' || !hasRemoteArguments(id) || argv.includes('--')) return failed
   const advice = "PowerShell may remove --, so type '--' with the quotes"
-  return {...failed, hint: failed.hint === undefined ? advice : `${advice}. ${failed.hint}`}
+  return {...failed, hint: failed.hint === undefined ? advice : prose`${advice}. ${failed.hint}`}
 }

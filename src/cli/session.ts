@@ -6,6 +6,7 @@ import {defined} from '../domain/defined.js'
 import type {Failure} from '../domain/failure.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
+import {homelab, prose, type Prose} from '../domain/text/advice.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import {StorageWatch} from '../proxmox/storage-watch.js'
@@ -38,8 +39,8 @@ interface Host extends Pick<Command, 'argv' | 'config'> {
   settings(): Promise<ContextSettings>
   onClose(close: () => Promise<void> | void): void
   unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
-  note(text: string): void
-  warning(text: string): Promise<void>
+  note(text: Prose): void
+  warning(text: Prose): Promise<void>
 }
 
 interface Hooks extends Required<Pick<typeof externalNetwork, 'jumpProbe'>> {
@@ -66,7 +67,7 @@ export class Session {
   async settings(): Promise<ContextSettings> {
     if (this.part !== undefined) return this.part.context
     this.#settings ??= loadContext(this.command.environment, this.command.globals.context, (file) =>
-      this.command.note(`ignoring contexts and images in ${file}; to approve the file: homelab config trust`),
+      this.command.note(prose`ignoring contexts and images in ${file}; to approve the file: ${homelab`config trust`}`),
     )
     return this.command.unwrap(this.#settings)
   }

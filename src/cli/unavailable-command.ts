@@ -1,5 +1,6 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from './base-command.js'
+import type {Prose} from '../domain/text/advice.js'
 
 /** Explains that a command only exists for the other type of guest. */
 export abstract class UnavailableCommand extends BaseCommand {
@@ -8,7 +9,7 @@ export abstract class UnavailableCommand extends BaseCommand {
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
 
   protected abstract readonly why: string
-  protected abstract readonly instead: string
+  protected abstract readonly instead: Prose
 
   override async run(): Promise<never> {
     await this.parse()

@@ -8,7 +8,7 @@ import {failureOf} from './usage-errors.js'
 /** Reports an error that no command has handled. Returns the exit code. */
 export async function reportUncaught(error: unknown, argv: readonly string[]): Promise<number> {
   const runtime = processRuntime()
-  const failed = failureOf(error, {command: 'homelab', flags: [], args: [], argv})
+  const failed = failureOf(error, {command: [], flags: [], args: [], argv})
   if (argv.includes('--debug') && error instanceof Error)
     runtime.stderr.write(`${printableLines(error.stack ?? error.message)}\n`)
   await reportFailure(failed, runtime, wantsErrorDocument(argv, runtime.env))

@@ -2,12 +2,13 @@ import {failure, type Failure} from '../domain/failure.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
+import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {CommandError} from './command-error.js'
 import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
 
 export interface CommandLine {
-  /** The program and command name, e.g. `homelab proxmox vm create`. */
-  readonly command: string
+  /** The words of the command's name, e.g. `proxmox`, `vm`, `create`. */
+  readonly command: readonly string[]
   /** Names without dashes. */
   readonly flags: readonly string[]
   /** Names of arguments. */
@@ -73,24 +74,24 @@ export function meantFlag(typed: string, flags: readonly string[]): string | und
 const JQ_HINT = 'use --jq EXPR to format the output; --json shows the available fields'
 
 /** A hint for a flag of gh or kubectl that has no equivalent flag here. */
-function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): string | undefined {
-  const verb = command.split(' ').at(-1) ?? ''
-  if (/^(-X|--method$)/.test(flag) && command.includes(' api '))
-    return 'the method is part of the command: homelab proxmox api get|post|put|delete PATH'
+function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Prose | undefined {
+  const verb = command.at(-1) ?? ''
+  if (/^(-X|--method$)/.test(flag) && command.includes('api'))
+    return prose`the method is part of the command (get, post, put or delete): ${homelab`proxmox api get PATH`}`
   if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector'))
     return `omit ${flag}; the list already includes all nodes`
   if (/^(-t|--template)$/.test(flag) && READ_ONLY_COMMANDS.has(verb)) return JQ_HINT
   const isWatch = /^(-w|--watch|--follow)$/.test(flag) || (flag === '-f' && verb.endsWith('log'))
   if (!isWatch) return undefined
-  if (command === 'homelab top') return `omit ${flag}; homelab top refreshes automatically`
+  if (verb === 'top') return `omit ${flag}; top refreshes automatically`
   // Repeating a command that changes something would be harmful.
   if (!READ_ONLY_COMMANDS.has(verb)) return undefined
-  const words = [...command.split(' '), ...argv.filter((word) => word.split('=')[0] !== flag)]
-  const repeated = shellLine(words)
-  // watch passes its arguments to a shell, so quoted words need a second level of quotes.
-  const watch = `watch -n 2 ${repeated === words.join(' ') ? repeated : shellWord(repeated)}`
-  const top = / (vm|lxc|ct|node) (list|ls)$/.test(command) ? ', or for a live view: homelab top' : ''
-  return `to refresh every 2 seconds: ${watch}${top}`
+  const words = [...command, ...argv.filter((word) => word.split('=')[0] !== flag)]
+  // Without -x, watch passes its arguments to a shell, which would need a second level of quotes.
+  const needsQuotes = shellLine(words) !== words.join(' ')
+  const watch = runOn('this-computer')`watch ${needsQuotes ? ['-x'] : []} -n 2 homelab ${words}`
+  const top = / (vm|lxc|ct|node) (list|ls)$/.test(command.join(' ')) ? prose`, or for a live view: ${homelab`top`}` : ''
+  return prose`to refresh every 2 seconds: ${watch}${top}`
 }
 
 /** A hint for a value of `--output` that kubectl or docker accept. */
@@ -100,8 +101,9 @@ function foreignOutputHint(value: string, {flags}: CommandLine): string | undefi
 }
 
 /** A hint for an argument that gh would take as the value of `--json` or `-q`. */
-function foreignValueHint(value: string, {argv, command}: CommandLine): string | undefined {
-  if (/ proxmox (apply|diff|plan)$/.test(command)) return `put -f before each path: ${command} -f ${shellWord(value)}`
+function foreignValueHint(value: string, {argv, command}: CommandLine): Prose | undefined {
+  if (/^proxmox (apply|diff|plan)$/.test(command.join(' ')))
+    return prose`put -f before each path: ${homelab`${command} -f ${value}`}`
   const before = argv[argv.lastIndexOf(value) - 1]
   if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
   return before === '--json' ? fieldsHint(value) : undefined
@@ -137,7 +139,7 @@ export function failureOf(error: unknown, line: CommandLine): Failure {
 
 /** Converts errors of oclif's parser. Its own messages are not used, because they can contain secrets. */
 function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefined {
-  const help = `see ${line.command} --help`
+  const help = prose`see ${homelab`${line.command} --help`}`
   const text = plainMessage(error.message)
   switch (error.constructor.name) {
     case 'NonExistentFlagsError': {
@@ -153,11 +155,11 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
       if (foreign !== undefined) return failure('usage', message, {hint: foreign})
       return failure('usage', message, {
         hint: near
-          ? `did you mean --${near}? ${help}`
+          ? prose`did you mean --${near}? ${help}`
           : opposite !== undefined && line.flags.includes(opposite)
-            ? `this is the default without --${opposite}; ${help}`
+            ? prose`this is the default without --${opposite}; ${help}`
             : name
-              ? `the ${name} needs no flag: ${line.command} ${line.args.join(' ').toUpperCase()}; ${help}`
+              ? prose`the ${name} needs no flag: ${homelab`${line.command} ${line.args.map((arg) => arg.toUpperCase())}`}; ${help}`
               : help,
       })
     }
@@ -174,9 +176,9 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
       if (foreign !== undefined) return failure('usage', message, {hint: foreign})
       return failure('usage', message, {
         hint: line.flags.includes('selector')
-          ? `to filter: -l name=…, node=…, status=… or tag=…; ${help}`
+          ? prose`to filter: -l name=…, node=…, status=… or tag=…; ${help}`
           : line.args.length === 0
-            ? `leave it out: ${line.command}; ${help}`
+            ? prose`leave it out: ${homelab`${line.command}`}; ${help}`
             : help,
       })
     }

@@ -10,6 +10,7 @@ import {topLines} from '../cli/top/view.js'
 import {suspend, watch} from '../cli/top/watch.js'
 import type {ClusterResources} from '../domain/cluster/resources.js'
 import type {TaskSummary} from '../domain/task/task.js'
+import {homelab} from '../domain/text/advice.js'
 
 /** Guests are sorted by the memory they use. */
 interface TopReport extends Pick<ClusterResources, 'nodes' | 'storages'> {
@@ -74,7 +75,7 @@ export default class Top extends BaseCommand<TopReport> {
       }
 
       const {argv, id} = watched.errand
-      this.note(`$ ${this.config.bin} ${id.replaceAll(':', ' ')} ${argv.join(' ')}`)
+      this.note(`$ ${String(this.hints.adapt(homelab`${id.split(':')} ${argv}`))}`)
       await this.runOther(id, argv)
       // Waits so that the user can read the command's output before the screen is redrawn.
       await this.prompt.text('Enter: back to the overview', '--once').match(

@@ -7,7 +7,7 @@ import {stateFolder, type AppEnvironment} from './locations.js'
 import {approvedDigest} from './project-approval.js'
 import type {ApprovedProject} from '../domain/access/approved-project.js'
 import {failure, type Failure} from '../domain/failure.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../domain/text/advice.js'
 
 /**
  * Number of approved copies to keep. Running jobs still need an older copy, and so does a daemon that has rejected the
@@ -27,14 +27,14 @@ export function approvedProject(file: string, environment: AppEnvironment): Appr
 /** The failure for a project that differs from its approved version. */
 export function changedSinceApproval(file: string): Failure {
   return failure('refused', `${file}, its services.d or its plugins.d has changed since you approved it`, {
-    hint: `To review and approve the change: homelab config trust ${shellWord(file)}`,
+    hint: prose`To review and approve the change: ${homelab`config trust ${file}`}`,
   })
 }
 
 /** The warning for a run that uses the approved version of a changed project. */
-export function outdatedText(file: string): string {
+export function outdatedText(file: string): Prose {
   const {hint, message} = changedSinceApproval(file)
-  return `${message}, so the autopilot keeps running the approved version. ${hint}`
+  return prose`${message}, so the autopilot keeps running the approved version. ${hint}`
 }
 
 function locate(file: string, copy: string, digest: string): Result<string, Failure> {

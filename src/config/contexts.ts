@@ -5,6 +5,7 @@ import {isMap, isSeq, type Document, type YAMLMap} from 'yaml'
 
 import {fail, failure, type Failure} from '../domain/failure.js'
 import {closest} from '../domain/text/suggest.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import type {ContextSettings, SecretSource, TrustSetting} from './configuration.js'
 import {editConfiguration} from './edit-configuration.js'
 import {configFolder, secretsFolder, userFile, type AppEnvironment} from './locations.js'
@@ -242,7 +243,10 @@ export function unknownContext(name: string, known: readonly string[]): Failure 
   const near = closest(name, known)
   return failure('not-found', `context "${name}" not found`, {
     isDefinite: true,
-    hint: near === undefined ? 'see: homelab context list' : `did you mean ${near}? see: homelab context list`,
+    hint:
+      near === undefined
+        ? prose`see: ${homelab`context list`}`
+        : prose`did you mean ${near}? see: ${homelab`context list`}`,
     details: {contexts: known},
   })
 }

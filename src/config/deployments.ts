@@ -6,6 +6,7 @@ import {stateFolder, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
 import {ENVIRONMENT_CONTEXT} from './resolve-context.js'
 import {fail, type Failure} from '../domain/failure.js'
+import {homelab, prose} from '../domain/text/advice.js'
 
 /** A record of the container to which the autopilot was deployed with one of this machine's config files. */
 export interface DeploymentRecord {
@@ -104,7 +105,7 @@ function readRecords(environment: AppEnvironment): Result<readonly DeploymentRec
   }
 
   return fail('config-invalid', `cannot read the list of deployed autopilots in ${file}`, {
-    hint: 'Delete that file, and run: homelab autopilot deploy. To run a command on this machine, add --local',
+    hint: prose`Delete that file, and run: ${homelab`autopilot deploy`}. To run a command on this machine, add --local`,
   })
 }
 

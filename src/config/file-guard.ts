@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {shellWord} from '../domain/text/shell-words.js'
+import {runOn} from '../domain/text/advice.js'
 import type {ConfigProblem} from './problem.js'
 
 /**
@@ -38,7 +38,13 @@ export function guardFolder(folder: string, uid: number | undefined): ConfigProb
 /** Like `guardFile`, but a file with a secret must not be readable by others either. */
 export function guardSecretFile(file: string, uid: number | undefined): ConfigProblem[] {
   if (uid === undefined || (fs.statSync(file).mode & 0o077) === 0) return []
-  return [{file, message: 'contains a secret and is readable by other users', remedy: `chmod 600 ${shellWord(file)}`}]
+  return [
+    {
+      file,
+      message: 'contains a secret and is readable by other users',
+      remedy: runOn('this-computer')`chmod 600 ${file}`,
+    },
+  ]
 }
 
 function guardOwner(file: string, {gid, mode, uid: owner}: fs.Stats, uid: number | undefined): ConfigProblem[] {
@@ -56,6 +62,6 @@ function guardOwner(file: string, {gid, mode, uid: owner}: fs.Stats, uid: number
   const others = (mode & 0o002) !== 0 || ((mode & 0o020) !== 0 && gid !== owner)
   // In a folder with the sticky bit, such as /tmp, users cannot replace files of others.
   return others && (mode & 0o1000) === 0
-    ? [{file, message: 'is writable by other users', remedy: `chmod go-w ${shellWord(file)}`}]
+    ? [{file, message: 'is writable by other users', remedy: runOn('this-computer')`chmod go-w ${file}`}]
     : []
 }

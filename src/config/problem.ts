@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../domain/failure.js'
+import {homelab, prose, type Prose} from '../domain/text/advice.js'
 
 /** A problem in a config file. */
 export interface ConfigProblem {
@@ -9,7 +10,7 @@ export interface ConfigProblem {
   /** Path of the key, e.g. `contexts.lab.endpoints`; absent at the top level. */
   readonly path?: string
   readonly message: string
-  readonly remedy: string
+  readonly remedy: Prose
 }
 
 /** All problems as one failure (exit 78). */
@@ -18,7 +19,7 @@ export function configurationFailure(problems: readonly ConfigProblem[]): Failur
     'config-invalid',
     'configuration',
     problems,
-    'after fixing them, check with: homelab config validate',
+    prose`after fixing them, check with: ${homelab`config validate`}`,
   )
 }
 
@@ -26,7 +27,7 @@ export function problemsFailure(
   kind: 'config-invalid' | 'usage',
   what: string,
   problems: readonly ConfigProblem[],
-  remedyOfSeveral: string,
+  remedyOfSeveral: Prose,
 ): Failure {
   const [first] = problems
   const lines = problems.map(({column, file, line, message, path, remedy}) => {
@@ -36,9 +37,10 @@ export function problemsFailure(
   const message =
     lines.length === 1
       ? `invalid ${what}: ${lines[0]?.where}`
-      : [`invalid ${what}: ${lines.length} problems`, ...lines.map(({remedy, where}) => `${where} (${remedy})`)].join(
-          '\n',
-        )
+      : [
+          `invalid ${what}: ${lines.length} problems`,
+          ...lines.map(({remedy, where}) => `${where} (${String(remedy)})`),
+        ].join('\n')
   return failure(kind, message, {
     hint: lines.length === 1 ? (first?.remedy ?? '') : remedyOfSeveral,
     details: {problems},

@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
 import {fail, failure, type Failure} from '../domain/failure.js'
 import {closest} from '../domain/text/suggest.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import type {Configuration, ContextSettings, Login, TrustSetting} from './configuration.js'
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -53,30 +54,31 @@ function chosen(configuration: Configuration, desired: string | undefined): Resu
   if (unapproved !== undefined && (name === undefined || unapproved.contexts.includes(name))) {
     const [defined = ''] = unapproved.contexts
     return fail('config-invalid', `context "${name ?? defined}" is in an unapproved project file`, {
-      hint: `to approve ${unapproved.file}: homelab config trust`,
+      hint: prose`to approve ${unapproved.file}: ${homelab`config trust`}`,
       details: {file: unapproved.file, contexts: unapproved.contexts},
     })
   }
 
   if (names.length === 0 && desired === undefined) {
     return fail('config-invalid', 'no cluster is configured', {
-      hint: 'to log in: homelab auth login https://HOST:8006 (or try a simulated cluster: homelab simulator start). In CI, set HOMELAB_ENDPOINTS, HOMELAB_TOKEN_ID and HOMELAB_TOKEN_SECRET',
+      hint: prose`to log in: ${homelab`auth login https://HOST:8006`} (or try a simulated cluster: ${homelab`simulator start`}). In CI, set HOMELAB_ENDPOINTS, HOMELAB_TOKEN_ID and HOMELAB_TOKEN_SECRET`,
     })
   }
 
   if (name === undefined) {
     return fail('config-invalid', 'no current context', {
-      hint: `to choose one: homelab context use NAME (${names.join(', ')})`,
+      hint: prose`to choose one: ${homelab`context use NAME`} (${names.join(', ')})`,
       details: {contexts: names},
     })
   }
 
   const near = closest(name, names)
-  const remedy = near === undefined ? 'see homelab context list' : `did you mean ${near}? see homelab context list`
+  const remedy =
+    near === undefined ? prose`see ${homelab`context list`}` : prose`did you mean ${near}? see ${homelab`context list`}`
   return err(
     desired === undefined
       ? failure('config-invalid', `current context "${name}" not found`, {
-          hint: 'to choose another: homelab context use NAME',
+          hint: prose`to choose another: ${homelab`context use NAME`}`,
           details: {contexts: names},
         })
       : failure('not-found', `context "${name}" not found`, {hint: remedy, details: {contexts: names}}),

@@ -5,6 +5,7 @@ import {dictionary} from '../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
 import {Secret} from '../domain/text/secret.js'
+import {homelab, prose, runOn} from '../domain/text/advice.js'
 import type {SecretSource} from './configuration.js'
 import {guardFile} from './file-guard.js'
 
@@ -64,7 +65,7 @@ export function readSecretFile(file: string, uid: number | undefined): Result<Ui
       const {mode} = fs.fstatSync(descriptor)
       if (uid !== undefined && (mode & 0o077) !== 0) {
         return fail('config-invalid', `${file} contains a secret and is readable by other users`, {
-          hint: `chmod 600 ${file}`,
+          hint: runOn('this-computer')`chmod 600 ${file}`,
         })
       }
 
@@ -76,7 +77,7 @@ export function readSecretFile(file: string, uid: number | undefined): Result<Ui
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown error'
     const why = code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`
     return fail('config-invalid', `secret file ${file} ${why}`, {
-      hint: 'write the secret to this file, or log in again: homelab auth login',
+      hint: prose`write the secret to this file, or log in again: ${homelab`auth login`}`,
     })
   }
 }

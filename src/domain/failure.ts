@@ -1,4 +1,5 @@
 import {err, errAsync, type Err, type ResultAsync} from 'neverthrow'
+import type {Prose} from './text/advice.js'
 
 /** `error.code` in the JSON; decides the exit code. Released kinds keep their name and exit code. */
 export type FailureKind = keyof typeof EXIT_CODES
@@ -8,7 +9,7 @@ export interface Failure {
   /** What failed. One sentence, without secrets. */
   readonly message: string
   /** What to do next, with a command if possible. */
-  readonly hint?: string
+  readonly hint?: Prose
   /** The failed or running task. */
   readonly upid?: string
   /** The last lines of the failed task's log. */

@@ -1,3 +1,5 @@
+import type {Prose} from './text/advice.js'
+
 /**
  * The severities of findings, worst first.
  * - `problem`: a condition that is true now. Something is broken, or data would not come back.
@@ -17,7 +19,7 @@ export interface Finding<Code extends string = string> {
   /** The reason, without a final period. */
   readonly message: string
   /** What the user should do, in sentences. */
-  readonly advice?: string
+  readonly advice?: Prose
   /** A command line, quoted for a POSIX shell. */
-  readonly fix?: string
+  readonly fix?: Prose
 }

@@ -1,7 +1,7 @@
 import {err, okAsync, ResultAsync} from 'neverthrow'
 import {PVE_VERSIONS} from '../schema/release.js'
 import {failAsync, type Failure} from '../domain/failure.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Params} from '../proxmox/encode.js'
 import type {Method} from '../proxmox/request-error.js'
@@ -64,7 +64,7 @@ export class ApiRepository {
             'invalid-parameter',
             `${method.toUpperCase()} ${path} does not accept these parameters: ${all.join('; ')}`,
             {
-              hint: `See: homelab proxmox api ${method} ${shellWord(path)} --help`,
+              hint: prose`See: ${homelab`proxmox api ${method} ${path} --help`}`,
               details: {parameters: Object.keys(errors)},
             },
           )
@@ -78,7 +78,7 @@ function withApiHint(failed: Failure): Failure {
   if (!isUnknownCall && failed.kind !== 'invalid-parameter') return failed
   if (failed.details?.['reason'] === 'typo') return failed
   const hint = isUnknownCall
-    ? 'Not every release has every path; see: homelab proxmox api paths'
+    ? prose`Not every release has every path; see: ${homelab`proxmox api paths`}`
     : 'To list the parameters of this path, run the command with --help'
   return {...failed, hint}
 }

@@ -1,7 +1,7 @@
 import {failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {FINGERPRINT_COMMAND} from '../domain/text/fingerprint.js'
 import {oneLine} from '../domain/text/lines.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '../proxmox/request-error.js'
 import {unreachableHint} from '../proxmox/unreachable-hint.js'
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
@@ -40,7 +40,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
         'certificate-changed',
         `${cannot}: ${error.endpoint ?? 'the server'} presented a certificate that does not match the trusted one. Nothing was sent`,
         {
-          hint: `Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "${FINGERPRINT_COMMAND}" and trust it: homelab auth login ${error.endpoint ?? 'URL'}`,
+          hint: prose`Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "${FINGERPRINT_COMMAND}" and trust it: ${homelab`auth login ${error.endpoint ?? 'URL'}`}`,
           details: {endpoint: error.endpoint, expected: problem.expected, actual: problem.actual},
         },
       )
@@ -98,7 +98,9 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       return failure('interrupted', `Interrupted while trying to ${what}`, {
         details: {sent: problem.sent},
         ...(write &&
-          problem.sent && {hint: 'The request was sent and may have been carried out. See: homelab proxmox task list'}),
+          problem.sent && {
+            hint: prose`The request was sent and may have been carried out. See: ${homelab`proxmox task list`}`,
+          }),
       })
 
     case 'second-factor':
@@ -112,7 +114,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       return failure('authentication', `${cannot}: the login needs a second factor`, {
         hint:
           problem.methods.length > 0
-            ? 'Run the command in a terminal to enter the code, or use an API token: homelab auth login URL --use'
+            ? prose`Run the command in a terminal to enter the code, or use an API token: ${homelab`auth login URL --use`}`
             : 'The second factors of this account only work in a browser. Use an API token',
         details: {reason: 'second-factor', methods: problem.methods},
       })
@@ -184,7 +186,7 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
   if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
     const {hint, ...meaning} = special ?? {kind: 'conflict', details: {reason: 'state'}}
     const hints = [hint, pendingHint(error.path, fields)].filter((text) => text !== undefined)
-    return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + errorText, details)
+    return withMeaning({...meaning, ...(hints.length > 0 && {hint: sentences(...hints)})}, cannot + errorText, details)
   }
 
   const vmid = /\/(?:qemu|lxc)\/(\d+)/.exec(error.path)?.[1]
@@ -200,7 +202,7 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
 
   if (status === 501) {
     return failure('not-supported', cannot + oneLine(text), {
-      hint: 'This version of Proxmox VE does not support the request. To see the version: homelab proxmox cluster status',
+      hint: prose`This version of Proxmox VE does not support the request. To see the version: ${homelab`proxmox cluster status`}`,
       details,
     })
   }
@@ -209,12 +211,12 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
 }
 
 /** Explains that a VM keeps the value of a failed hotplug as pending. A container saves nothing (seen on 9.2). */
-function pendingHint(path: string, fields: readonly (readonly [string, string])[]): string | undefined {
+function pendingHint(path: string, fields: readonly (readonly [string, string])[]): Prose | undefined {
   const keys = fields.flatMap(([name, text]) => (text.startsWith('hotplug problem') ? [name] : []))
   const [, vmid] = /^\/nodes\/[^/]+\/qemu\/(\d+)\/config$/.exec(path) ?? []
   if (keys.length === 0 || vmid === undefined) return undefined
-  const revert = `homelab proxmox vm config set ${vmid} --revert ${shellWord(keys.join(','))}`
-  return `The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
+  const revert = homelab`proxmox vm config set ${vmid} --revert ${keys.join(',')}`
+  return prose`The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
 }
 
 function unauthorized(
@@ -234,8 +236,8 @@ function unauthorized(
   const expired = /expired|disabled/.test(text)
   return failure('authentication', `${cannot}${text === '' ? 'authentication failed' : oneLine(text)}`, {
     hint: expired
-      ? 'The token or its user has expired or is disabled. Log in again: homelab auth login URL'
-      : 'The API token is unknown, or its secret is wrong. Log in again: homelab auth login URL',
+      ? prose`The token or its user has expired or is disabled. Log in again: ${homelab`auth login URL`}`
+      : prose`The API token is unknown, or its secret is wrong. Log in again: ${homelab`auth login URL`}`,
     details: {...details, reason: expired ? 'credentials-expired' : 'credentials-refused'},
   })
 }
@@ -265,13 +267,13 @@ function forbidden(cannot: string, text: string, details: Readonly<Record<string
 
   if (/pool '[^']+' does not exist/.test(text)) {
     return failure('not-found', message, {
-      hint: 'To list the pools: homelab proxmox pool list',
+      hint: prose`To list the pools: ${homelab`proxmox pool list`}`,
       details: {...details, reason: 'pool-unknown'},
     })
   }
 
   return failure('permission', message, {
-    hint: 'To list your permissions: homelab proxmox api get /access/permissions',
+    hint: prose`To list your permissions: ${homelab`proxmox api get /access/permissions`}`,
     details: {...details, reason: 'forbidden'},
   })
 }
@@ -306,9 +308,9 @@ function fromProxy(error: RequestError, problem: Extract<RequestProblem, {kind: 
 
   // A node that is online also times out while it waits for a share.
   const mayBeStorage = sent && /^\/nodes\/[^/]+\/storage\//.test(error.path)
-  const seeNodes = 'See which nodes are online: homelab proxmox node list'
+  const seeNodes = prose`See which nodes are online: ${homelab`proxmox node list`}`
   return failure('unreachable', `Cannot ${what}: ${name} does not answer (${problem.status} ${text})`, {
-    hint: mayBeStorage ? `Either the storage or the node is not responding. ${seeNodes}` : seeNodes,
+    hint: mayBeStorage ? prose`Either the storage or the node is not responding. ${seeNodes}` : seeNodes,
     details: {...details, reason: sent ? 'node-silent' : 'node-unreachable'},
   })
 }
@@ -320,7 +322,7 @@ function unknownOutcome(
   details: Readonly<Record<string, unknown>> = {},
 ): Failure {
   return failure('outcome-unknown', `Unknown whether this was done: ${what}: ${why}`, {
-    hint: 'The request was not retried. Check whether it started a task before you try again: homelab proxmox task list',
+    hint: prose`The request was not retried. Check whether it started a task before you try again: ${homelab`proxmox task list`}`,
     details: {
       ...details,
       ...(error.endpoint !== undefined && {endpoint: error.endpoint}),
@@ -361,8 +363,8 @@ function withMeaning(
 function untrustedHint(
   {code, actual}: Extract<RequestProblem, {kind: 'certificate-untrusted'}>,
   endpoint = 'URL',
-): string {
+): Prose {
   return code === 'UNKNOWN_FINGERPRINT'
     ? `The fingerprint ${actual ?? ''} is not known yet. Connect to the first endpoint to learn it, or set it in the configuration`
-    : `To review and trust the certificate: homelab auth login ${endpoint}; if your own CA signed it, add --ca-file FILE or set caFile`
+    : prose`To review and trust the certificate: ${homelab`auth login ${endpoint}`}; if your own CA signed it, add --ca-file FILE or set caFile`
 }

@@ -1,6 +1,6 @@
 import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../domain/backup/tmpdir.js'
 import type {FailureKind} from '../domain/failure.js'
-import {shellWord} from '../domain/text/shell-words.js'
+import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
 
 /** The meaning of an error message of Proxmox VE. */
@@ -8,7 +8,7 @@ export interface ErrorClassification {
   readonly kind: FailureKind
   /** `reason` identifies the error for programs; further values are taken from the message. */
   readonly details: {readonly reason: string} & Readonly<Record<string, unknown>>
-  readonly hint?: string
+  readonly hint?: Prose
 }
 
 interface Rule {
@@ -19,10 +19,10 @@ interface Rule {
    * What to do next. It must be right for every message that matches, so a general pattern has no hint. A function
    * receives the named groups of the pattern.
    */
-  readonly hint?: string | ((found: Readonly<Record<string, string>>) => string)
+  readonly hint?: Prose | ((found: Readonly<Record<string, string>>) => Prose)
 }
 
-const SEE_STATUS = 'To check the nodes and the quorum: homelab proxmox cluster status'
+const SEE_STATUS = prose`To check the nodes and the quorum: ${homelab`proxmox cluster status`}`
 const LOCK_HINT = 'Another operation holds the lock. Try again in a moment'
 
 /**
@@ -49,7 +49,7 @@ const RULES: readonly Rule[] = [
     pattern: TASK_NOT_STARTED,
     kind: 'task-failed',
     reason: 'task-not-started',
-    hint: 'The node could not start the task, and nothing was done. The node may be overloaded. Check its log: homelab proxmox node syslog NODE',
+    hint: prose`The node could not start the task, and nothing was done. The node may be overloaded. Check its log: ${homelab`proxmox node syslog NODE`}`,
   },
 
   // VMIDs that another client has just taken. Not every message contains the type of that guest.
@@ -105,7 +105,7 @@ const RULES: readonly Rule[] = [
     kind: 'locked',
     reason: 'guest-locked',
     hint: ({holder, lock, vmid = 'NAME'}) =>
-      `A ${lock} operation is running or was interrupted. To list tasks: homelab proxmox task list; to remove a stale lock: homelab proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock ${vmid}`,
+      prose`A ${lock} operation is running or was interrupted. To list tasks: ${homelab`proxmox task list`}; to remove a stale lock: ${homelab`proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock ${vmid}`}`,
   },
   {
     pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock|got lock timeout/,
@@ -161,13 +161,13 @@ const RULES: readonly Rule[] = [
       /hostname lookup '(?<node>[^']+)' failed|no such cluster node '(?<node2>[^']+)'|unknown node '(?<node3>[^']+)'/,
     kind: 'not-found',
     reason: 'node-unknown',
-    hint: 'To list the nodes: homelab proxmox node list',
+    hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
   },
   {
     pattern: /no such task/,
     kind: 'not-found',
     reason: 'task-unknown',
-    hint: 'To list the tasks: homelab proxmox task list',
+    hint: prose`To list the tasks: ${homelab`proxmox task list`}`,
   },
 
   // Actions that the current state does not allow.
@@ -192,7 +192,7 @@ const RULES: readonly Rule[] = [
     pattern: /can't (?:start|convert|take) a .*template/,
     kind: 'conflict',
     reason: 'is-template',
-    hint: 'A template cannot be started. Create a guest from it: homelab proxmox vm create NAME TEMPLATE',
+    hint: prose`A template cannot be started. Create a guest from it: ${homelab`proxmox vm create NAME TEMPLATE`}`,
   },
   // The guest agent is unavailable, or reports an error of its own.
   {
@@ -211,7 +211,7 @@ const RULES: readonly Rule[] = [
     pattern: /qga command '(?<command>[\w-]+)' failed - got timeout/,
     kind: 'conflict',
     reason: 'agent-fell-silent',
-    hint: 'The guest agent accepted the request but timed out. To check the agent: homelab proxmox vm agent ping',
+    hint: prose`The guest agent accepted the request but timed out. To check the agent: ${homelab`proxmox vm agent ping`}`,
   },
   {
     pattern: /for data too large/,
@@ -223,14 +223,14 @@ const RULES: readonly Rule[] = [
     pattern: /agent is in frozen state/,
     kind: 'conflict',
     reason: 'agent-frozen',
-    hint: 'The file systems of the VM are frozen, so its agent rejects other commands. Thaw them: homelab proxmox vm agent fsfreeze thaw',
+    hint: prose`The file systems of the VM are frozen, so its agent rejects other commands. Thaw them: ${homelab`proxmox vm agent fsfreeze thaw`}`,
   },
   {
     pattern: /[Cc]ommand (?<command>guest-[\w-]+) has (?:been disabled|not been found)/,
     kind: 'not-supported',
     reason: 'agent-command-disabled',
     hint: ({command}) =>
-      `The agent in the VM does not support ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it. For commands and files, use SSH instead. See: homelab proxmox vm ssh --help`,
+      prose`The agent in the VM does not support ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it. For commands and files, use SSH instead. See: ${homelab`proxmox vm ssh --help`}`,
   },
   {
     pattern: /Failed to execute child process .*\(No such file or directory\)/,
@@ -242,7 +242,7 @@ const RULES: readonly Rule[] = [
     pattern: /Failed to execute child process .*\(Permission denied\)/,
     kind: 'permission',
     reason: 'program-not-executable',
-    hint: 'The file in the guest is not executable, or SELinux confines the agent. SSH is not confined. See: homelab proxmox vm ssh --help',
+    hint: prose`The file in the guest is not executable, or SELinux confines the agent. SSH is not confined. See: ${homelab`proxmox vm ssh --help`}`,
   },
   {
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\): No such file or directory/,
@@ -361,7 +361,7 @@ const RULES: readonly Rule[] = [
     pattern: /not most recent snapshot/,
     kind: 'refused',
     reason: 'newer-snapshots',
-    hint: 'This storage can only roll back to the newest snapshot. On ZFS, snapshots from other tools such as sanoid count too, and "snapshot list" does not show them. To see them, run on the node: zfs list -t snapshot',
+    hint: prose`This storage can only roll back to the newest snapshot. On ZFS, snapshots from other tools such as sanoid count too, and "snapshot list" does not show them. To see them, run on the node: ${runOn('node')`zfs list -t snapshot`}`,
   },
   {
     pattern: /NT_STATUS_LOGON_FAILURE/,
@@ -387,7 +387,7 @@ const RULES: readonly Rule[] = [
     pattern: /volume '(?<volume>[^']+)' does not exist/,
     kind: 'not-found',
     reason: 'volume-missing',
-    hint: 'To list the contents of the storage: homelab proxmox storage content',
+    hint: prose`To list the contents of the storage: ${homelab`proxmox storage content`}`,
   },
   {
     pattern: /checksum mismatch: got '/,
@@ -431,7 +431,7 @@ const RULES: readonly Rule[] = [
     pattern: /Can't connect to destination address/,
     kind: 'task-failed',
     reason: 'target-unreachable',
-    hint: 'The nodes cannot reach each other over SSH. To see which nodes are online: homelab proxmox node list',
+    hint: prose`The nodes cannot reach each other over SSH. To see which nodes are online: ${homelab`proxmox node list`}`,
   },
 
   // Start, backup and restore.
@@ -441,7 +441,7 @@ const RULES: readonly Rule[] = [
     kind: 'task-failed',
     reason: 'leftover-snapshot',
     hint: ({volume = ''}) =>
-      `An earlier backup left its temporary snapshot behind. While no backup is running, remove it on the node: lvremove ${shellWord(volume)}`,
+      prose`An earlier backup left its temporary snapshot behind. While no backup is running, remove it on the node: ${runOn('node')`lvremove ${volume}`}`,
   },
   {
     pattern: /network script \S+ failed|bridge '(?<bridge>[^']+)' does not exist/,
@@ -490,7 +490,7 @@ const RULES: readonly Rule[] = [
     pattern: /^value '[^']+![^']+' does not look like a valid user name/,
     kind: 'permission',
     reason: 'ticket-needed',
-    hint: 'API tokens cannot do this. Add a context with a password, and select it with -c: homelab auth login URL --user NAME@REALM --name password --no-create-token',
+    hint: prose`API tokens cannot do this. Add a context with a password, and select it with -c: ${homelab`auth login URL --user NAME@REALM --name password --no-create-token`}`,
   },
   {
     pattern: /[Oo]nly root (?:can|may)\b/,
@@ -530,7 +530,7 @@ const RULES: readonly Rule[] = [
     pattern: /ha groups have not been migrated yet/,
     kind: 'not-supported',
     reason: 'ha-groups-in-force',
-    hint: 'Proxmox VE converts HA groups to rules once every node runs 9.0 or later. See the versions: homelab proxmox cluster status',
+    hint: prose`Proxmox VE converts HA groups to rules once every node runs 9.0 or later. See the versions: ${homelab`proxmox cluster status`}`,
   },
 
   // Waking nodes over the network.
@@ -539,7 +539,7 @@ const RULES: readonly Rule[] = [
     kind: 'refused',
     reason: 'no-wake-address',
     hint: ({node}) =>
-      `After switching the node on, set its MAC address: homelab proxmox api put ${shellWord(`/nodes/${node}/config`)} -d wakeonlan=MAC`,
+      prose`After switching the node on, set its MAC address: ${homelab`proxmox api put ${`/nodes/${node}/config`} -d wakeonlan=MAC`}`,
   },
   {
     pattern: /'(?<node>[^']+)' is local node, cannot wake my self!/,
@@ -552,7 +552,7 @@ const RULES: readonly Rule[] = [
     pattern: /400 Rule '(?<rule>[^']+)' is invalid/,
     kind: 'conflict',
     reason: 'ha-rule-invalid',
-    hint: 'The rule has no effect, or contradicts another one. To list the rules: homelab proxmox ha rule list',
+    hint: prose`The rule has no effect, or contradicts another one. To list the rules: ${homelab`proxmox ha rule list`}`,
   },
 
   // General rules come last.
@@ -617,14 +617,14 @@ export function classifyError(whole: string, vmid?: string): ErrorClassification
   return undefined
 }
 
-function takenHint({vmid}: Readonly<Record<string, string>>): string {
-  return `Omit --vmid to get a free VMID, or see which guest uses ${vmid}: homelab proxmox vm list`
+function takenHint({vmid}: Readonly<Record<string, string>>): Prose {
+  return prose`Omit --vmid to get a free VMID, or see which guest uses ${vmid}: ${homelab`proxmox vm list`}`
 }
 
-function goneHint({vmid}: Readonly<Record<string, string>>): string {
-  return `The guest was deleted or moved to another node. To find it: homelab proxmox vm show ${vmid}`
+function goneHint({vmid = 'NAME'}: Readonly<Record<string, string>>): Prose {
+  return prose`The guest was deleted or moved to another node. To find it: ${homelab`proxmox vm show ${vmid}`}`
 }
 
-function storageHint(): string {
-  return 'To list the storages of each node: homelab proxmox storage list --by-node'
+function storageHint(): Prose {
+  return prose`To list the storages of each node: ${homelab`proxmox storage list --by-node`}`
 }

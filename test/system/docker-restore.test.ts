@@ -182,7 +182,7 @@ describeAsRoot('restores of Docker services in place', () => {
     docker('image', 'rm', image)
     daemon.withdraw('vault')
     daemon.publish('vault', {version: '2', runs: SLEEP})
-    expect((await failed(lab.restore(backup))).hint).to.contain('docker tag IMAGE homelab-substitute:')
+    expect(String((await failed(lab.restore(backup))).hint)).to.contain('docker tag IMAGE homelab-substitute:')
     expect(docker('ps', '--all', '--quiet') + docker('volume', 'ls', '--quiet')).to.equal('')
   })
 })

@@ -12,6 +12,7 @@ import {isUnreachableFailure} from '../../src/autopilot/core/settings/run.js'
 import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.js'
 import {removeLeftovers} from '../../src/autopilot/platforms/files/temporary.js'
 import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '../helpers/autopilot/file-capture.js'
+import {plain} from '../helpers/cli/plain.js'
 
 const LAB = {destination: 'lab'}
 const LOCAL_SSH = 'for line; do :; done; exec sh -c "$line"'
@@ -289,7 +290,7 @@ describe('capturing the files of a service', () => {
       const programs = withTables('', `/dev/sdb1 ${disk} ext4 defaults\n/dev/sdc1 ${source}/usb ext4 noauto`)
       const captured = await captureFiles(fileService([source]), {programs})
       expect(namesWith('problem', captured)).to.deep.equal(['source/disk'])
-      expect(componentOf(captured, 'source/disk')).to.include({
+      expect(plain(componentOf(captured, 'source/disk'))).to.include({
         problem: 'no disk is mounted there, although /etc/fstab has one',
         remedy: `mount ${disk}`,
       })

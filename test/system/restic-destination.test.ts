@@ -343,7 +343,7 @@ describe('restic repositories', () => {
     fs.rmSync(lab.at('far'), {recursive: true})
     const gone = (await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr()
     expect(isUnreachableFailure(gone)).to.equal(true)
-    expect(gone.hint).to.contain('backup adopt attic')
+    expect(String(gone.hint)).to.contain('backup adopt attic')
     await succeeded((await lab.open(repository)).adopt!())
     await backUp(repository)
     const unreachable = await (await lab.open('rest:http://bob:S3CRET@127.0.0.1:1/x')).list({known: []})

@@ -164,7 +164,7 @@ for (const {minor, program} of resticVersions()) {
         lab.damage(folder)
         const before = filesIn('.')
         expect(await verify(repository, first, 'full')).to.equal('damaged')
-        expect((await store(repository))._unsafeUnwrapErr().hint).to.contain('restic repair index')
+        expect(String((await store(repository))._unsafeUnwrapErr().hint)).to.contain('restic repair index')
         await failed((await lab.open(repository)).delete([first]))
         expect(filesIn('.')).to.include.members(before)
         expect(await damaged(repository)).to.deep.equal([true, true])

@@ -4,6 +4,7 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {formatSize} from '../../domain/text/size.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {reconcile} from './catalog/findings.js'
 import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.js'
@@ -44,7 +45,7 @@ export interface ServiceResult {
   readonly sizeBytes: number
   /** Old backups that were deleted after this one was made. */
   readonly deleted: readonly string[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /** The disks, volumes, paths or databases of the service that are not in the backup. */
   readonly leftOut?: readonly Component[]
   /** The service's problems and notices that the user has not acknowledged, except for those about backup copies. */
@@ -59,7 +60,7 @@ export interface BackupPreview {
   readonly destination: string
   /** Old backups that would be deleted. */
   readonly delete: readonly string[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 declare module '../core/runs/step-data.js' {
@@ -141,7 +142,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings,
     ]
-    return {event: 'backup_success', text: lines.join('\n')}
+    return {event: 'backup_success', text: joinProse(lines, '\n')}
   }
 
   protected override async executeRun(
@@ -338,7 +339,7 @@ function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Fa
       ? `${name} was not backed up, because its restore was not completed`
       : `${name} was not backed up, because the restore of ${service} was not completed. Both services use the same files`
   return failure('refused', message, {
-    hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --force`,
+    hint: prose`To complete the restore: ${homelab`autopilot resume ${run}`}. To keep ${name} as it is: ${homelab`autopilot backup run ${name} --force`}`,
     details: {reason: 'restore-open', run},
   })
 }

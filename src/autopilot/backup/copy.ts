@@ -1,9 +1,9 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {warnOnFailure} from '../../domain/minor-failure.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
 import {targetStatus} from './catalog/target-status.js'
@@ -20,6 +20,7 @@ import {
 import type {Step} from '../core/state/state.js'
 import type {ServiceResult} from './backup.js'
 import {openBackup} from './lookup.js'
+import {bundleWarning} from './lost-guests.js'
 import {ensureBundle, refreshBundle} from './recovery-bundle.js'
 import {reviewTarget} from './findings.js'
 import {reviewSpace} from './forecast.js'
@@ -124,7 +125,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
    * Returns messages that remind the user to run `backup copy`, one for each reachable destination that lacks the
    * newest backups.
    */
-  reminders(targets: readonly BackupTarget[]): string[] {
+  reminders(targets: readonly BackupTarget[]): Prose[] {
     const {catalog, state} = this.autopilot
     const behind = this.due().filter(
       (target) =>
@@ -134,7 +135,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     )
     return [...new Set(behind.map(({destination}) => destination.name))].map((name) => {
       const services = behind.flatMap(({destination, service}) => (destination.name === name ? service.name : []))
-      return `${name} lacks the newest backup of ${services.join(', ')}; to copy it: homelab autopilot backup copy --to ${name}`
+      return prose`${name} lacks the newest backup of ${services.join(', ')}; to copy it: ${homelab`autopilot backup copy --to ${name}`}`
     })
   }
 
@@ -187,7 +188,10 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
     for (const target of bundles) {
       const refreshed = await refreshBundle(autopilot, target, {run})
-      warnOnFailure(refreshed, `update the recovery bundle at ${target.destination.name}`, autopilot.installation)
+      if (refreshed.isErr())
+        autopilot.installation.onWarning?.(
+          prose`could not update the recovery bundle at ${target.destination.name}: ${bundleWarning(refreshed.error)}`,
+        )
     }
 
     await probeTargets(autopilot, targets)
@@ -280,7 +284,7 @@ function copyNewest(
   return scanTarget(autopilot, primary, {isNamed: true}).andThen(() => {
     const original = backupToCopy(autopilot, primary)
     if (original !== undefined) return ensureCopy(autopilot, target, original, options)
-    const hint = `To make a backup: homelab autopilot backup run ${name}`
+    const hint = prose`To make a backup: ${homelab`autopilot backup run ${name}`}`
     return fail('not-found', `no verified backup of ${name} found`, {hint})
   })
 }

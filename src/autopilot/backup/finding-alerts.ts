@@ -1,9 +1,9 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
+import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {restoreCommand} from './changes/wording.js'
 import {canAcknowledge} from './catalog/findings.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
-import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
+import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
 import {causeOfStep} from '../core/runs/outages.js'
 import {monitored} from '../core/settings/monitored.js'
 import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
@@ -76,29 +76,29 @@ export function findingAlert(
 ): ProblemAlert {
   const {audit, destination, holds = [], id, code, message} = finding
   const name = nameOf(finding)
-  const {explanations, hasCommand, step} = splitAdvice(finding.advice, safeCommands(finding))
+  const {explanations, hasCommand, step} = alertAdvice(finding.advice)
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
-  const lines = [...messages, ...explanations]
+  const lines: Prose[] = [...messages, ...explanations]
   const ids = more.length === 0 ? `finding ${id}` : `finding ${id} and ${more.length} more`
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
   if (holds.length > 0) lines.push(`The last backup from before this change is protected from deletion (${ids}).`)
   else if (hasCommand && canAcknowledge(finding))
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   if (canAcknowledge(finding) && finding.ignore !== undefined)
-    lines.push(nextStep('If this happens regularly', 'autopilot', 'ignore', id))
+    lines.push(nextStep('If this happens regularly', homelab`autopilot ignore ${id}`))
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand
-      ? nextStep(purpose, 'autopilot', 'ack', id)
-      : nextStep('To see more', ...(audit ? ['proxmox', 'backup', 'audit'] : ['autopilot', 'status']))
+      ? nextStep(purpose, homelab`autopilot ack ${id}`)
+      : nextStep('To see more', audit ? homelab`proxmox backup audit` : homelab`autopilot status`)
   return {
     ...subjectOf(finding),
     event: eventOf(finding),
     severity: highestSeverity([finding, ...more].map((each) => severityOf(each))),
     name,
     title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[code](destination === undefined ? 'backup' : 'copy'),
-    body: lines.join('\n'),
+    body: joinProse(lines, '\n'),
     nextStep: step ?? fallback,
     ...possibleOutages(autopilot, finding),
   }
@@ -114,15 +114,6 @@ function possibleOutages(
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
   const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
   return causeOfStep(autopilot, step)
-}
-
-/** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
-function safeCommands({destination, holds = [], service}: StoredFinding): string[] {
-  const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
-  const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
-  const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, false)])
-  const others = [...backups, 'add copy', 'deploy', 'estimate', 'status', 'validate --online']
-  return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }
 
 function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {

@@ -3,6 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {
   adviceFor,
@@ -156,7 +157,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<S
   if (finding === undefined) {
     const ids = catalog.openFindings().map((open) => open.id)
     return fail('not-found', `finding "${id}" not found`, {
-      hint: didYouMean(id, ids) || 'To list the open findings: homelab autopilot status',
+      hint: didYouMean(id, ids) || prose`To list the open findings: ${homelab`autopilot status`}`,
     })
   }
 
@@ -165,8 +166,8 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<S
     : fail('refused', `${id} is a ${finding.severity}, which stays open until it is fixed: ${finding.message}`, {
         hint:
           finding.code === 'backup-too-old'
-            ? `${finding.advice}. To allow older backups, set max_age in the config file`
-            : adviceFor(finding).join('. '),
+            ? prose`${finding.advice}. To allow older backups, set max_age in the config file`
+            : sentences(...adviceFor(finding)),
       })
 }
 
@@ -226,7 +227,7 @@ function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDra
       message: `${count}${where}: ${damaged[0].reason}`,
       advice: isSuperseded
         ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
-        : (repairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
+        : (repairHint(target) ?? prose`Check the disk, then store the data again: ${storeCommand(target)}`),
     })
   }
 
@@ -238,7 +239,7 @@ function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDra
       subject: String(missing.length),
       severity: 'notice',
       message: `someone else deleted ${missingBackups}${where} that the retention policy should have kept`,
-      advice: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
+      advice: prose`Check who can write to the destination. To see what is left: ${homelab`autopilot backup list ${service.name}`}`,
     })
   }
 
@@ -277,7 +278,9 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
       subject: '',
       severity: 'problem',
       message: cause === undefined ? age : `${age}: ${String(cause)}`,
-      advice: destination.isSynced ? 'Check the sync job on the backup server' : `To try now: ${storeCommand(target)}`,
+      advice: destination.isSynced
+        ? 'Check the sync job on the backup server'
+        : prose`To try now: ${storeCommand(target)}`,
     },
   ]
 }
@@ -336,17 +339,17 @@ function reviewDisks(autopilot: Autopilot): void {
       subject: '',
       severity: 'warning',
       message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
-      advice: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
+      advice: prose`If ${name} has its own disk, mount it and run: ${homelab`autopilot backup adopt ${name}`}`,
     }
     reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
   }
 }
 
 /** Returns the command that makes a new backup or copy of a service at a destination. */
-export function storeCommand({destination, service}: BackupTarget): string {
+export function storeCommand({destination, service}: BackupTarget): Prose {
   return destination.isPrimary
-    ? `homelab autopilot backup run ${service.name}`
-    : `homelab autopilot backup copy ${service.name} --to ${destination.name}`
+    ? homelab`autopilot backup run ${service.name}`
+    : homelab`autopilot backup copy ${service.name} --to ${destination.name}`
 }
 
 /** The steps of restic's troubleshooting guide that work in every version since 0.14. */
@@ -357,13 +360,13 @@ export const RESTIC_REPAIR_STEPS =
  * Returns the advice for damage in a restic repository, or undefined for other destinations. Storing the data again is
  * not enough, because restic would reuse the damaged data.
  */
-export function repairHint(target: BackupTarget): string | undefined {
+export function repairHint(target: BackupTarget): Prose | undefined {
   const {backup, isImmutable, isPrimary, name} = target.destination
   const address = repositoryAddress(backup)
   if (address === undefined) return undefined
   const where = isImmutable
     ? `${name} is immutable, so repair it on the backup server`
     : `Repair ${withoutLogin(address)}, unless you already have`
-  const verify = `homelab autopilot backup verify ${target.service.name}${isPrimary ? '' : ` --from ${name}`}`
-  return `${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target)}; ${verify}`
+  const verify = homelab`autopilot backup verify ${target.service.name} ${isPrimary ? [] : ['--from', name]}`
+  return prose`${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target)}; ${verify}`
 }

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {defined} from '../../domain/defined.js'
 import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {ALL_SERVICES, type FindingScope} from './catalog/findings.js'
 import {
@@ -199,17 +200,17 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
     advice:
       deduplicatedBytes <= space.availableBytes
         ? `${freeSpaceHint}, or set "backend: restic", which needs about ${formatSize(deduplicatedBytes)}`
-        : `${freeSpaceHint}. For details: homelab autopilot estimate`,
+        : prose`${freeSpaceHint}. For details: ${homelab`autopilot estimate`}`,
   }
 }
 
 /** Returns a line for each remote repository that says how much data verification downloads from it per month. */
-export function downloadLines(forecasts: readonly DestinationForecast[]): string[] {
+export function downloadLines(forecasts: readonly DestinationForecast[]): Prose[] {
   return forecasts.flatMap(({destination, download, unknown}) => {
     if (download === undefined) return []
     const {fullBytes, nowBytes} = download
     if (nowBytes === undefined || fullBytes === undefined)
-      return `${destination}: verifying backups downloads data. To see how much per month: homelab autopilot estimate`
+      return prose`${destination}: verifying backups downloads data. To see how much per month: ${homelab`autopilot estimate`}`
     const notCountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
     return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${notCountedNote}. To download less, change the read_back setting`
   })

@@ -1,6 +1,7 @@
 import {errAsync} from 'neverthrow'
 import {failure} from '../../domain/failure.js'
 import {DAY_MS} from '../../domain/time/duration.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {ALL_SERVICES} from './catalog/findings.js'
 import type {FindingDraft, Receipt} from '../core/state/catalog-records.js'
@@ -22,8 +23,7 @@ const DAILY_MS = 22 * 3_600_000
  */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'it is a folder, so root on this machine can delete its backups')
-const NEXT_STEP =
-  'Make the backup server refuse deletion, or replace "immutable: true" with "prune: false" in the config file. To test it again: homelab autopilot status'
+const NEXT_STEP = prose`Make the backup server refuse deletion, or replace "immutable: true" with "prune: false" in the config file. To test it again: ${homelab`autopilot status`}`
 
 /** The results of testing whether a destination refuses deletions. Times are in ms since 1970. */
 interface Probes {

@@ -23,6 +23,7 @@ import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} f
 import {reviewTarget} from './findings.js'
 import {scanTarget, type ScanOptions} from './scan.js'
 import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const YEAR_MS = 365 * DAY_MS
 
@@ -286,14 +287,15 @@ function copyAt(
   const target = copyTargets(settings, [service]).find(({destination}) => destination.name === name)
   return target === undefined
     ? fail('not-found', `${service.name} is not copied to ${name}`, {
-        hint: 'To add a destination for copies: homelab autopilot add copy',
+        hint: prose`To add a destination for copies: ${homelab`autopilot add copy`}`,
       })
     : ok(target)
 }
 
 function notFound(autopilot: Autopilot, primary: BackupTarget, {id}: BackupChoice, from: string | undefined): Failure {
   const {name} = primary.service
-  const hint = formerAddressHint(autopilot, primary) ?? `To list all backups: homelab autopilot backup list ${name}`
+  const hint =
+    formerAddressHint(autopilot, primary) ?? prose`To list all backups: ${homelab`autopilot backup list ${name}`}`
   if (from !== undefined) return {kind: 'not-found', message: `no copy of ${name} found in ${from}`, hint}
   const message = id === undefined ? `no verified backup of ${name} found` : `backup ${id} of ${name} not found`
   return {kind: 'not-found', message, hint}

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {Receipt} from '../core/state/catalog-records.js'
 import type {BundleContent} from '../core/drivers/source.js'
 import type {Component} from '../core/settings/component.js'
@@ -12,7 +13,7 @@ import {CLUSTER_EXPORT} from '../core/settings/target.js'
 const GUESTS = 'guests'
 const REASON = 'lost-guests'
 
-export const LOST_GUESTS_STEP = `To restore those guests: homelab autopilot recover. If they are no longer needed: homelab autopilot backup run ${CLUSTER_EXPORT}`
+export const LOST_GUESTS_STEP = prose`To restore those guests: ${homelab`autopilot recover`}. If they are no longer needed: ${homelab`autopilot backup run ${CLUSTER_EXPORT}`}`
 
 export function guestComponents({vmids}: BundleContent): Component[] {
   return vmids.bundled.length === 0 ? [] : [{name: GUESTS, identity: vmids.bundled.join(' ')}]
@@ -34,7 +35,12 @@ export function checkNoLostGuests(
   const tolerated = isOwn ? Math.max(1, before.length / 2) : 0
   if (lost.length <= tolerated) return ok()
   const message = `the previous recovery bundle (config backup) is kept, because it lists guests that are missing from the cluster (${lost.join(', ')})`
-  return fail('refused', `${message}. ${LOST_GUESTS_STEP}`, {details: {reason: REASON}})
+  return fail('refused', message, {hint: LOST_GUESTS_STEP, details: {reason: REASON}})
+}
+
+/** Returns the warning for a recovery bundle that was not stored. It has advice only if the user has to decide. */
+export function bundleWarning(failed: Failure): Prose {
+  return sentences(failed.message, isLostGuests(failed) && failed.hint)
 }
 
 export function isLostGuests({details}: Failure): boolean {

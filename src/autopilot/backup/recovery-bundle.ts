@@ -3,12 +3,13 @@ import {errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {withCleanup} from '../core/drivers/payload.js'
 import type {FindingDraft, Label, Receipt} from '../core/state/catalog-records.js'
 import {targetStatus} from './catalog/target-status.js'
 import {addressOf} from '../core/programs/program.js'
-import {checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
+import {bundleWarning, checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
 import type {Component} from '../core/settings/component.js'
 import {isUnreachableFailure, newRunId} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -72,12 +73,14 @@ export function storeExport(
     const primary = await refreshBundle(autopilot, target, options)
     review(autopilot, target, primary.isErr() ? primary.error : undefined)
     const copies: string[] = []
-    const ofCopies: string[] = []
+    const ofCopies: Prose[] = []
     for (const copy of targets) {
       const {name} = copy.destination
       const stored = await refreshBundle(autopilot, copy, options)
       if (stored.isOk()) copies.push(name)
-      ofCopies.push(...(stored.isOk() ? stored.value.warnings : [`not stored in ${name}: ${stored.error.message}`]))
+      ofCopies.push(
+        ...(stored.isOk() ? stored.value.warnings : [prose`not stored in ${name}: ${bundleWarning(stored.error)}`]),
+      )
     }
 
     const {deleted, receipt, warnings: ofPruning} = yield* primary
@@ -201,7 +204,7 @@ function isExportDue(autopilot: Autopilot, target: BackupTarget): boolean {
 /**
  * Returns a warning for each destination that has backups but no up-to-date recovery bundle. Uses only recorded data.
  */
-export function bundleNotes(autopilot: Autopilot): string[] {
+export function bundleNotes(autopilot: Autopilot): Prose[] {
   const {catalog, settings, state} = autopilot
   const kept = keptBundleNotes(autopilot)
   if (state.activeRuns().size > 0) return kept
@@ -213,13 +216,13 @@ export function bundleNotes(autopilot: Autopilot): string[] {
     if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return []
     const where = destinationLabel(target)
     const newest = newestIntact(autopilot, target)
-    const command = `homelab autopilot backup run ${target.service.name}`
+    const command = homelab`autopilot backup run ${target.service.name}`
     const checked = BUNDLE_CHECK.get(state, target.name)
     if (checked === 'kept') return []
-    if (newest === undefined) return `${where} has no recovery bundle (config backup); to store it: ${command}`
+    if (newest === undefined) return prose`${where} has no recovery bundle (config backup); to store it: ${command}`
     const validUntil = checked === 'failed' ? newest.time : Math.max(newest.time, checked ?? 0) + GRACE_MS
     return backupTime > validUntil
-      ? `the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
+      ? prose`the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
       : []
   })
   return [...kept, ...outdated]
@@ -229,12 +232,12 @@ export function bundleNotes(autopilot: Autopilot): string[] {
  * Returns a warning for each destination whose recovery bundle (the backup of the configuration) is frozen. A bundle is
  * frozen when guests disappear from the cluster, because a new one would lack the information needed to recover them.
  */
-export function keptBundleNotes({settings, state}: Autopilot): string[] {
+export function keptBundleNotes({settings, state}: Autopilot): Prose[] {
   return bundleTargets(settings)
     .filter((target) => BUNDLE_CHECK.get(state, target.name) === 'kept')
     .map(
       (target) =>
-        `the recovery bundle (config backup) in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
+        prose`the recovery bundle (config backup) in ${destinationLabel(target)} is not updated, because it lists guests that are missing from the cluster. ${LOST_GUESTS_STEP}`,
     )
 }
 
@@ -250,22 +253,22 @@ function exportGaps(receipt: Receipt | undefined): Component[] {
  * Returns warnings if the stored export of the cluster's configuration is outdated or incomplete. They never affect the
  * status of a service.
  */
-export function exportNotes(autopilot: Autopilot): string[] {
+export function exportNotes(autopilot: Autopilot): Prose[] {
   const {catalog, settings, timing} = autopilot
   const {clusterExport: service} = settings
   if (service === undefined || !settings.monitoring.cluster) return []
   const {ageSeconds = 0, isOverdue, newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
-  const notes = catalog.openFindings(service.name).map(({message, advice}) => `${message}. ${advice}`)
+  const notes = catalog.openFindings(service.name).map(({message, advice}) => prose`${message}. ${advice}`)
   const isKept = BUNDLE_CHECK.get(autopilot.state, primaryTarget(settings, service).name) === 'kept'
   if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS)
-    notes.push(`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
+    notes.push(prose`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
 
   const gaps = exportGaps(newest)
   for (const cause of new Set(gaps.map(({leftOut}) => leftOut))) {
     const kinds = gaps.filter(({leftOut}) => leftOut === cause)
     const missingKinds = kinds.map(({name}) => name).join(', ')
     const text = `the last export of the cluster config is incomplete (${missingKinds}): ${cause}`
-    notes.push([text, kinds[0]?.remedy].filter(Boolean).join('. '))
+    notes.push(sentences(text, kinds[0]?.remedy))
   }
 
   return notes
@@ -290,6 +293,6 @@ function review(autopilot: Autopilot, target: BackupTarget, failed: Failure | un
   reportFindings(autopilot, scope, [draft])
 }
 
-function retryStep({name}: ServiceSettings): string {
-  return `To export it now: homelab autopilot backup run ${name}`
+function retryStep({name}: ServiceSettings): Prose {
+  return prose`To export it now: ${homelab`autopilot backup run ${name}`}`
 }

@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {
   RestoreContext,
   RestoreResult,
@@ -211,7 +212,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     }
     const late = (): Result<never, Failure> =>
       fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
-        hint: `Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
+        hint: prose`Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
         details: {...restoreOutput(details)},
       })
     return until(check, {
@@ -251,7 +252,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       const [run] = state.runs(1, busy.get(name) ?? '')
       if (run?.kind === 'backup' || run?.kind === 'restore') {
         return fail('locked', `a ${run.kind} of ${name}, which uses the same files, is in progress`, {
-          hint: `To see that run: homelab autopilot runs ${run.id}`,
+          hint: prose`To see that run: ${homelab`autopilot runs ${run.id}`}`,
         })
       }
     }

@@ -19,6 +19,7 @@ import {freeSpace} from './forecast.js'
 import {reclaimSpace} from './prune.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 /**
  * After a backup failed on a full disk, it is retried if cleanup has increased the free space by at least this factor.
@@ -101,13 +102,13 @@ function withSpaceDetails(
   const remedy = failed.hint ?? 'Free some space, or keep fewer backups'
   const steps = [
     kept.length === 0 ? 'Free some space, or use a larger disk' : remedy,
-    `Then run: ${storeCommand(target)}`,
-    ...(isPooled || kept.length === 0 || remedy.includes('restic')
+    prose`Then run: ${storeCommand(target)}`,
+    ...(isPooled || kept.length === 0 || String(remedy).includes('restic')
       ? []
       : ['The restic backend needs less space, because it stores only changes']),
   ]
   const details = {...failed.details, freeBytes, backups: kept.length}
-  return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: steps.join('. '), details}
+  return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: sentences(...steps), details}
 }
 
 /** Extends a "disk full" error with the backups of any service that findings hold there, and how to release them. */
@@ -127,12 +128,12 @@ function withHeldBackups({catalog, settings}: Autopilot, {destination}: BackupTa
 
   if (backups.size === 0) return failed
   const notices = findings.filter((finding) => canAcknowledge(finding)).map(({id}) => id)
-  const steps = [`Open findings hold the backups ${[...backups].join(', ')}`]
+  const steps: Prose[] = [`Open findings hold the backups ${[...backups].join(', ')}`]
   if (notices.length < findings.length) steps.push('A problem holds its backup until it is fixed or ignored')
   if (notices.length > 0)
-    steps.push(`If you no longer need their data, release them: homelab autopilot ack ${notices.join(' ')}`)
+    steps.push(prose`If you no longer need their data, release them: ${homelab`autopilot ack ${notices}`}`)
   if (failed.hint !== undefined) steps.push(failed.hint)
-  return {...failed, hint: steps.join('. '), details: {...failed.details, notices}}
+  return {...failed, hint: sentences(...steps), details: {...failed.details, notices}}
 }
 
 /**

@@ -4,6 +4,7 @@ import type {FindingDraft} from '../core/state/catalog-records.js'
 import type {UncoveredItem} from '../core/drivers/source.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {reportFindings} from './findings.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /**
  * How many items to name in an alert about data that is not backed up. It is small, because alerts are read on a phone.
@@ -38,6 +39,6 @@ function draftFor(host: string, items: readonly UncoveredItem[], subject: string
     subject,
     severity: 'notice',
     message: `no service backs up ${listed.join(', ')}${more} on ${host}`,
-    advice: 'To see the lines to add to the config file: homelab autopilot validate --online',
+    advice: prose`To see the lines to add to the config file: ${homelab`autopilot validate --online`}`,
   }
 }

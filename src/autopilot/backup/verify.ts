@@ -25,6 +25,7 @@ import {
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {StoredValue} from '../core/state/stored-value.js'
+import {prose} from '../../domain/text/advice.js'
 
 /** When the next old backup should be read again, in ms since 1970, by target and disk. */
 const READ_BACK_DUE = new StoredValue<number>('read-back-due')
@@ -217,7 +218,7 @@ export function verifyTarget(
   target: BackupTarget,
   all: boolean,
 ): ResultAsync<{readonly checked: readonly string[]}, Failure> {
-  const hint = repairHint(target) ?? `To store the data again: ${storeCommand(target)}`
+  const hint = repairHint(target) ?? prose`To store the data again: ${storeCommand(target)}`
   return safeTry(async function* () {
     const {destination} = yield* scanTarget(autopilot, target)
     const own = autopilot.catalog.replicas(target).map((replica) => ({...replica.receipt, ...assess(replica)}))

@@ -3,7 +3,6 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {canAcknowledge} from '../backup/catalog/findings.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
@@ -19,15 +18,15 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {previewUpdate} from '../updates/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
+import {forConfigFile} from '../core/settings/suggested-commands.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The daemon functions that dashboard actions call to start runs. */
 interface Engine extends Omit<RestoreEngine, 'command' | 'home'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
-  /**
-   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
-   */
-  readonly fileWords: string
+  /** The value of `--file`, if it was given. */
+  readonly file: string | undefined
   readonly environment: AppEnvironment
 }
 
@@ -48,7 +47,7 @@ const RELEASE_WARNING =
  */
 export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record<string, Action>> {
   const command = (...words: readonly string[]): string =>
-    shellLine(['homelab', 'autopilot', ...words]) + engine.fileWords
+    String(forConfigFile(homelab`autopilot ${words}`, engine.file))
   /** Builds a dashboard action that starts a run of the given kind for one service, without further options. */
   const run = (
     kind: string,
@@ -120,7 +119,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     'restore-in-place': {label: 'Restore in place', isDestructive: true, ...restore(true)},
     start: {label: 'Start', ...power('start')},
     stop: {label: 'Stop', isDestructive: true, ...power('stop')},
-    ignore: ignoreAction(installed, engine, command),
+    ignore: ignoreAction(installed, engine),
     acknowledge: acknowledgeAction(installed, command),
     mute: {
       label: 'Mute',
@@ -175,11 +174,8 @@ function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly st
 }
 
 /** Returns the dashboard action that declares the cause of a finding intended, like the `autopilot ignore` command. */
-function ignoreAction(
-  autopilot: Autopilot,
-  {environment}: Engine,
-  command: (...words: readonly string[]) => string,
-): Action {
+function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
+  const {environment} = engine
   const candidates = (service: ServiceSettings): StoredFinding[] =>
     openFindingsOf(autopilot, service).filter(({ignore}) => ignore !== undefined)
   return {
@@ -193,17 +189,18 @@ function ignoreAction(
         const {id} = finding
         const plan = yield* planIgnore(autopilot, id, path)
         const {choices, effect, line, subject} = plan
-        const equivalent = command('ignore', id, ...(choices.length > 1 ? ['--path', subject] : []))
+        const words = [id, ...(choices.length > 1 ? ['--path', subject] : [])]
+        const equivalent = forConfigFile(homelab`autopilot ignore ${words}`, engine.file)
         // The daemon may lack write access to the config file, which its owner has.
         const {file} = yield* previewIgnore(autopilot, plan, environment).mapErr((failed) =>
-          failed.kind === 'config-invalid' ? {...failed, hint: `Try it in a terminal: ${equivalent}`} : failed,
+          failed.kind === 'config-invalid' ? {...failed, hint: prose`Try it in a terminal: ${equivalent}`} : failed,
         )
         const notices = plan.covered.filter((covered) => canAcknowledge(covered))
         const closing = previewClosing(plan).join('\n')
         return ok<ActionPlan>({
           text: `would add to the service ${service.name} in ${file}:\n  ${line}\n${effect}\n${closing}`,
           warnings: notices.some(({holds = []}) => holds.length > 0) ? [RELEASE_WARNING] : [],
-          command: equivalent,
+          command: String(equivalent),
           fields: [
             {name: 'finding', label: 'Finding', value: id, options: [[id, id]]},
             {name: 'path', label: 'Ignore', value: subject, options: choices.map((choice) => [choice, choice])},

@@ -7,6 +7,7 @@ import type {Choice, Question} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
 import type {RestoreCapabilities} from '../core/drivers/restorer.js'
 import type {BaseCommand} from '../../cli/base-command.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 
 /** Says what a restore does with data that is newer than the backup. */
 export function newerDataText({partInPlace}: RestoreCapabilities, inPlace: boolean): string {
@@ -46,6 +47,6 @@ export function localDate(time: number): string {
  * Adds the backup's date to a restore plan if the backup is a restic snapshot. The IDs of other backups already show
  * the date.
  */
-export function withDate(plan: string, {id, time}: Backup): string {
-  return shortBackupId(id) === id ? plan : `${plan}\nthe backup is from ${localDate(time)}`
+export function withDate(plan: Prose, {id, time}: Backup): Prose {
+  return shortBackupId(id) === id ? plan : prose`${plan}\nthe backup is from ${localDate(time)}`
 }

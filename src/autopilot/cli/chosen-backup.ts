@@ -8,6 +8,7 @@ import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {momentAt} from '../../domain/time/moment.js'
+import {joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
@@ -58,7 +59,7 @@ interface BackupCommand {
   readonly service: ServiceSettings
   readonly flags: BackupFlags & {readonly path?: string | undefined}
   /** Returns the command line that repeats this command with another backup. */
-  readonly commandFor?: (backup: Backup) => string
+  readonly commandFor?: (backup: Backup) => Advice
 }
 
 export interface RestoreCommand extends BackupCommand {
@@ -117,11 +118,10 @@ async function settle(context: RestoreCommand, question: Question): Promise<Choi
   if (command.prompt.possible && !flags.yes && command.format !== 'json')
     return askBackup(command, service.name, question, newerData)
   const {options, reasons} = questionTexts(question, localDate)
-  // A hint is printed as one line, so the message has the commands.
-  const commands = options.map(({choice, text}) => command.withFile(`${text}: ${commandFor(choice.backup)}`))
-  const lines = [`choose the backup of ${service.name} to restore`, ...reasons, ...commands, newerData]
+  const commands = options.map(({choice, text}) => prose`${text}: ${commandFor(choice.backup)}`)
+  const lines = [`choose the backup of ${service.name} to restore`, ...reasons, newerData]
   return command.fail('usage', lines.join('\n'), {
-    hint: 'Run one of these commands',
+    hint: joinProse(['Run one of these commands:', ...commands], '\n'),
     details: {reason: 'choice-needed', backups: options.map(({choice}) => choice.backup.id)},
   })
 }
@@ -174,8 +174,8 @@ async function withOlderBackupHint(context: BackupCommand, backup: Backup, faile
   if (previous.from !== backup.from) return failed
   // The command names its backup, which settles any doubt, so the user must hear of it first.
   const caveat = doubts[0] === undefined ? '' : `The previous backup is in doubt: ${doubts[0].message}. `
-  const hint = `${caveat}To restore the previous backup instead: ${commandFor(previous)}`
-  return {...failed, hint: failed.hint === undefined ? hint : `${failed.hint}. ${hint}`}
+  const hint = prose`${caveat}To restore the previous backup instead: ${commandFor(previous)}`
+  return {...failed, hint: failed.hint === undefined ? hint : prose`${failed.hint}. ${hint}`}
 }
 
 /** Restores a backup to a folder, as a new guest or in place, and asks before anything is overwritten. */
@@ -198,7 +198,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   )
   const {from: backup, part} = order
   const wasEmpty = target !== undefined && isEmptyOrNew(target)
-  let summary = ''
+  let summary: Prose = ''
   const restoreFrom = (from: Backup): ResultAsync<object, Failure> =>
     safeTry(async function* () {
       // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
@@ -215,7 +215,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   const apply = (): ResultAsync<object, Failure> => withCopies(context, backup, restoreFrom)
   return runChange(command, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
     planned: () => (inPlace ? withDate(text, backup) : text),
-    done: () => command.hints.inText(summary),
+    done: () => summary,
     progress: `restore ${part?.path ?? shortBackupId(backup.id)}`,
     ...('target' in preview && {nameKey: 'target'}),
     ...defined({question: confirmation?.question, answer: confirmation?.name}),
@@ -252,12 +252,12 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
 export function performRestore(
   {autopilot, command, service}: RestoreCommand,
   order: RestoreJob,
-  shown: readonly string[] = [],
+  shown: readonly Prose[] = [],
 ): ResultAsync<RestoreResult, Failure> {
   return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
     // Print the warnings only for a file restore. A guest restore has already printed its own.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
-    const added = (restored.warnings ?? []).filter((warning) => !shown.includes(warning))
+    const added = (restored.warnings ?? []).filter((warning) => !shown.map(String).includes(String(warning)))
     if (isFiles) for (const warning of added) await command.warning(warning)
     return restored
   })
@@ -275,7 +275,7 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
   const {backup, id, part} = await command.unwrap(source.lastRestore())
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
   const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
-  let summary = ''
+  let summary: Prose = ''
   const apply = (): ResultAsync<object, Failure> =>
     performRestore(context, order).map(({summary: text, ...result}) => {
       summary = text

@@ -10,6 +10,7 @@ import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../config/resolve-context.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {normalizeEndpoint} from '../../domain/text/fingerprint.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 
 /**
@@ -38,7 +39,7 @@ export async function clusterContext(
   if (known === undefined) {
     return err(
       failure('config-invalid', `the TLS certificate of ${endpoints[0]} has not been trusted yet`, {
-        hint: `Log in once: homelab auth login ${urls[0]}. Or set hypervisor.context in ${file}`,
+        hint: prose`Log in once: ${homelab`auth login ${urls[0]!}`}. Or set hypervisor.context in ${file}`,
       }),
     )
   }

@@ -14,7 +14,6 @@ import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, topicOf} from '../../domain/guest.js'
 import {counted} from '../../domain/text/lines.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
@@ -56,6 +55,7 @@ import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-cont
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {localZone} from '../../domain/time/zone.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {hintsFor} from '../../cli/connect.js'
 import {Hints} from '../../cli/output/hints.js'
 
@@ -80,10 +80,10 @@ export const runFlags = {
 export interface RunTexts<T> {
   /** Title of the progress display, e.g. `back up services`. */
   readonly title: string
-  done(result: T): string
+  done(result: T): Prose
   /** Builds the JSON of a result. Default: the result as it is stored. */
   output?(this: void, result: T): object
-  readonly nothing: string
+  readonly nothing: Prose
   /** Set if the run stops at the first service that fails. The command then exits with that failure's exit code. */
   readonly stopsAtFailure?: true
 }
@@ -94,7 +94,7 @@ export interface RunTexts<T> {
  */
 export interface RunReport {
   readonly value: object
-  readonly text: string
+  readonly text: Prose
   readonly exitCode?: number
 }
 
@@ -105,7 +105,7 @@ export interface RunReport {
 const {env: _, ...context} = globalFlags.context
 
 interface ShowOptions<T> {
-  readonly nothing?: string
+  readonly nothing?: Prose
   readonly output?: RunTexts<T>['output']
   readonly more?: object
   readonly exitCode?: number
@@ -154,7 +154,6 @@ export abstract class AutopilotCommand extends BaseCommand {
   #outage: string | undefined
   /** True from replacing a damaged or older state database until the autopilot is first opened with the new one. */
   #isRebuilding = false
-  #isParsed = false
   #machine: Promise<Result<void, Failure>> | undefined
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
@@ -162,13 +161,6 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   protected get file(): string | undefined {
     return (this.globals as {readonly file?: string}).file
-  }
-
-  /**
-   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
-   */
-  protected get fileWords(): string {
-    return this.file === undefined ? '' : ` --file ${shellWord(this.file)}`
   }
 
   /**
@@ -182,8 +174,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     // A recovery is never forwarded, so it can be refused before its questions.
     if (this.needsLinux === 'recovery') this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
     const parsed = await super.parse(options, argv)
-    this.#isParsed = true
-    const {ctor, fileWords, jsonFields} = this
+    this.hints = this.#withOwnFlags(this.hints)
+    const {ctor, jsonFields} = this
     const id = this.id ?? ''
     const definitions = {...ctor.baseFlags, ...ctor.flags}
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
@@ -206,7 +198,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       )
     }
 
-    throw new Forwarded(await this.unwrap(forward({command: this, typed, record, fileWords, connect})))
+    throw new Forwarded(await this.unwrap(forward({command: this, typed, record, connect})))
   }
 
   /** Runs programs before there is a config file. */
@@ -226,29 +218,15 @@ export abstract class AutopilotCommand extends BaseCommand {
     return file.isOk() ? this.unwrap(deploymentOf(this.environment, file.value)) : undefined
   }
 
-  override note(text: string): void {
-    super.note(this.withFile(text))
-  }
-
-  override warning(text: string): Promise<void> {
-    return super.warning(this.withFile(text))
-  }
-
   protected override async catch(error: Error): Promise<void> {
     if (error instanceof Forwarded) return this.runtime.setExitCode(error.exitCode)
     return super.catch(error)
   }
 
-  override printError(failed: Failure, withDocument?: boolean): Promise<void> {
-    const {hint} = failed
-    return super.printError(hint === undefined ? failed : {...failed, hint: this.withFile(hint)}, withDocument)
-  }
-
-  /** Adds the user's `--context`, `--file` and `--local` flags to the commands that a hint suggests. */
-  withFile(text: string): string {
-    if (!this.#isParsed) return text
+  /** Adds the user's `--local` and `--file` flags to suggested commands. */
+  #withOwnFlags(hints: Hints): Hints {
     const {local = false} = this.globals as {readonly local?: boolean}
-    return this.hints.inText(withConfigFile(local ? withLocalFlag(text) : text, this.file))
+    return hints.with((words) => withConfigFile(local ? withLocalFlag(words) : words, this.file))
   }
 
   /** Returns the settings from the config file. With `guests: all`, they include the cluster's guests. */
@@ -268,11 +246,12 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected fileSettings(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
       const {context: typed = settings.context} = this.globals
-      this.hints =
+      const hints =
         typed === settings.context
           ? await hintsFor(this.runtime.platform, this.environment, typed)
           : new Hints(this.runtime.platform, typed, {overridesAutopilot: true})
-      if (settings.approved?.isCurrent === false) await super.warning(outdatedText(settings.file))
+      this.hints = this.#withOwnFlags(hints)
+      if (settings.approved?.isCurrent === false) await this.warning(outdatedText(settings.file))
       return settings
     })
     return this.#alone
@@ -284,7 +263,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       timeZone: localZone(),
       signal: this.signal,
       onUnapproved: (file) =>
-        this.note(`ignoring ${file}, which is not approved yet; to approve it: homelab config trust ${file}`),
+        this.note(prose`ignoring ${file}, which is not approved yet; to approve it: ${homelab`config trust ${file}`}`),
       ...more,
     }).andThrough(({approved, file}) => {
       if (!this.needsCurrentFile || approved?.isCurrent !== false) return ok()
@@ -382,7 +361,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
     const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
     if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
-    const onWarning = (text: string): void => void this.warning(text)
+    const onWarning = (text: Prose): void => void this.warning(text)
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,
@@ -525,7 +504,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const uncopied = services.find((service) => !targets.some((target) => target.service === service))
     if (uncopied !== undefined && (names.length > 0 || (destination !== undefined && targets.length === 0)))
       this.fail('not-found', `${uncopied.name} is not copied to ${destination ?? 'any destination'}`, {
-        hint: 'To add a destination for copies: homelab autopilot add copy',
+        hint: prose`To add a destination for copies: ${homelab`autopilot add copy`}`,
       })
     return targets
   }
@@ -616,8 +595,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     // A backup run is followed by a separate run that copies the backups. If the backup run has ended, it was the copy
     // run that was interrupted, so suggest `resume` without a run ID.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
-    const resumeCommand = isOver ? 'homelab autopilot resume' : `homelab autopilot resume ${run}`
-    if (isStopped && !autopilot.state.isTemporary) this.note(`to continue: ${resumeCommand}${this.fileWords}`)
+    const resumeCommand = isOver ? homelab`autopilot resume` : homelab`autopilot resume ${run}`
+    if (isStopped && !autopilot.state.isTemporary) this.note(prose`to continue: ${resumeCommand}`)
     // Do not print the run's full report if another process is executing some of its steps. The report would lack the
     // results of those steps.
     const isShared = results.some(
@@ -627,7 +606,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       const {text, value, ...report} = whole(run)
       this.endWith(report.exitCode ?? exitCode)
       this.repeatOnStderr(targetErrors(results))
-      return this.present({run, ...value}, {text: this.withFile(text)})
+      return this.present({run, ...value}, {text})
     }
 
     return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing, output})
@@ -637,7 +616,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async preview<T extends object>(
     services: readonly ServiceSettings[],
     plan: (service: ServiceSettings) => PromiseLike<Result<T, Failure>>,
-    textOf: (value: T) => string,
+    textOf: (value: T) => Prose,
   ): Promise<object> {
     const planned = await fanOut(services, ({name}) => name, plan, {parallel: 4, signal: this.signal})
     return this.showAll(previewsOf(planned), services.length, textOf)
@@ -647,12 +626,12 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected showAll<T extends object>(
     done: readonly TargetResult<T>[],
     requested: number,
-    textOf: (value: T, target: string) => string,
+    textOf: (value: T, target: string) => Prose,
     {nothing = '', output = (value) => value, ...other}: ShowOptions<T> = {},
   ): object {
     const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
     const printed = done.map((result) => (result.ok ? {...result, value: output(result.value)} : result))
-    const text = this.withFile(lines.join('\n'))
+    const text = joinProse(lines, '\n')
     return showResults(this, printed, requested, {text: text || nothing}, other)
   }
 
@@ -705,8 +684,8 @@ async function expectCopyDisks(autopilot: Autopilot): Promise<void> {
 }
 
 /** Formats a failed result as its error message, followed by its hint. */
-export function failedLines(result: Parameters<typeof failedText>[0]): string {
+export function failedLines(result: Parameters<typeof failedText>[0]): Prose {
   const {error} = result
-  const hint = error.upid === undefined && error.hint !== undefined ? `\n  ${error.hint}` : ''
-  return failedText(result) + hint
+  const hint = error.upid === undefined && error.hint !== undefined ? prose`\n  ${error.hint}` : ''
+  return prose`${failedText(result)}${hint}`
 }

@@ -3,12 +3,12 @@ import path from 'node:path'
 import {downloadedText, planDownload} from '../../cli/backup/download.js'
 import {runChange} from '../../cli/change.js'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {checkRestoreFlags, restorePath, type RestoreCommand} from './chosen-backup.js'
+import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 
 /**
  * Restores one file or folder of a Proxmox guest to this machine. If the files in the backup cannot be read, ends the
@@ -33,20 +33,23 @@ export async function restoreGuestFile(context: RestoreCommand, backup: Backup, 
   const target = mayExist ? `${usual}.${suffix}` : usual
   const from = backup.place === undefined ? [] : ['--from', backup.place]
   const lines = [
-    ...(flags.to === undefined ? [] : [shellLine(['mkdir', '-p', folder])]),
-    shellLine(['homelab', 'autopilot', 'restore', service.name, '--backup', backup.id, ...from, '--as', vm]),
-    proxmoxLine(context, ['vm', 'start', vm, '--wait-for', 'agent']),
-    proxmoxLine(context, ['vm', 'file', 'pull', vm, source, target]),
-    proxmoxLine(context, ['vm', 'delete', vm, '--force', '--yes']),
+    ...(flags.to === undefined ? [] : [runOn('this-computer')`mkdir -p ${folder}`]),
+    homelab`autopilot restore ${service.name} --backup ${backup.id} ${from} --as ${vm}`,
+    homelab`proxmox vm start ${vm} --wait-for agent ${contextFlag(context)}`,
+    homelab`proxmox vm file pull ${vm} ${source} ${target} ${contextFlag(context)}`,
+    homelab`proxmox vm delete ${vm} --force --yes ${contextFlag(context)}`,
   ]
   return command.fail(
     'usage',
     `cannot read single files from this backup of ${service.name}: it is a disk image that is not on Proxmox Backup Server`,
     {
-      hint: [
-        'Fetch the file from a temporary VM, whose network is disconnected. This needs the guest agent, and works for files up to 16 MiB:',
-        ...lines.map((line) => `  ${line}`),
-      ].join('\n'),
+      hint: joinProse(
+        [
+          'Fetch the file from a temporary VM, whose network is disconnected. This needs the guest agent, and works for files up to 16 MiB:',
+          ...lines.map((line) => prose`  ${line}`),
+        ],
+        '\n',
+      ),
     },
   )
 }
@@ -55,7 +58,7 @@ async function download(context: RestoreCommand, {id}: Backup, wanted: string): 
   const {autopilot, command, flags} = context
   if (flags.to === undefined && (await isDeployed(autopilot))) {
     command.fail('refused', 'the autopilot runs in a container, so it cannot save the file on your machine', {
-      hint: `To download it: ${proxmoxLine(context, ['backup', 'files', id, wanted, '--to', '.'])}`,
+      hint: prose`To download it: ${homelab`proxmox backup files ${id} ${wanted} --to . ${contextFlag(context)}`}`,
     })
   }
 
@@ -71,8 +74,8 @@ async function download(context: RestoreCommand, {id}: Backup, wanted: string): 
   })
 }
 
-/** Returns a `homelab proxmox` command line for the autopilot's cluster. */
-function proxmoxLine({autopilot}: RestoreCommand, words: readonly string[]): string {
+/** Returns the flag that selects the autopilot's cluster. */
+function contextFlag({autopilot}: RestoreCommand): string[] {
   const {context} = autopilot.settings
-  return shellLine(['homelab', 'proxmox', ...words, ...(context === undefined ? [] : ['--context', context])])
+  return context === undefined ? [] : ['--context', context]
 }

@@ -2,6 +2,7 @@ import path from 'node:path'
 import type {Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {createLoginLink, type LoginLink} from '../server/dashboard/access/login-codes.js'
 import {dashboardBaseUrl, type DashboardAddress} from '../core/state/daemons.js'
@@ -26,7 +27,7 @@ export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): R
   const daemon = state.daemons.find()
   if (daemon === undefined) {
     return fail('not-found', 'cannot create a login link: the autopilot daemon is not running on this machine', {
-      hint: 'To start the daemon: homelab autopilot install --start',
+      hint: prose`To start the daemon: ${homelab`autopilot install --start`}`,
     })
   }
 
@@ -51,10 +52,6 @@ interface StartupLogin {
   readonly token: string
   /** Path of the autopilot's state folder. */
   readonly folder: string
-  /**
-   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
-   */
-  readonly fileWords: string
   readonly isTerminal: boolean
 }
 
@@ -62,15 +59,15 @@ interface StartupLogin {
  * Returns the lines that `autopilot serve` prints at startup. Login links are printed only to a terminal, because
  * Docker and journald would store them in their logs.
  */
-export function dashboardLines({fingerprint, urls}: DashboardAddress, login: StartupLogin, now: number): string[] {
-  const {fileWords, folder, isTerminal, token} = login
+export function dashboardLines({fingerprint, urls}: DashboardAddress, login: StartupLogin, now: number): Prose[] {
+  const {folder, isTerminal, token} = login
   const links = urls.map((url) => (isTerminal ? createLoginLink(url, token, now).loginUrl : `${url}/`))
-  const command = `homelab autopilot dashboard${fileWords}`
+  const command = homelab`autopilot dashboard`
   return [
     ...links.map((link) => `dashboard: ${link}`),
     isTerminal
-      ? `a login link works once; to get another: ${command}`
-      : `to log in, run "${command}", or use the token in ${path.join(folder, 'dashboard-token')}`,
+      ? prose`a login link works once; to get another: ${command}`
+      : prose`to log in, run "${command}", or use the token in ${path.join(folder, 'dashboard-token')}`,
     ...(fingerprint === undefined ? [] : [`certificate fingerprint (SHA-256): ${fingerprint}`]),
   ]
 }

@@ -9,6 +9,7 @@ import {findPath} from '../restore/browse/listing.js'
 import {performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
 import {withDate} from './backup-question.js'
 import {restoreOutput} from '../core/runs/output.js'
+import {joinProse, type Prose} from '../../domain/text/advice.js'
 
 interface Planned {
   readonly order: RestoreJob
@@ -27,13 +28,13 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup): P
   }
   const {missing, order, plan} = await command.unwrap(withCopies(context, chosen, planFrom))
   const isExplicit = (flags.backup ?? flags.before) !== undefined
-  const withHint = (text: string, files: MissingFiles): string => {
+  const withHint = (text: Prose, files: MissingFiles): Prose => {
     const lines = [withDate(text, order.from)]
     if (isEmpty(files) && files.differing > 0) lines.push('to get their backed-up versions, add --to DIR')
     if (isEmpty(files) && !isExplicit) lines.push('to look for files that were deleted earlier, add --before 2d')
-    return lines.join('\n')
+    return joinProse(lines, '\n')
   }
-  let summary = ''
+  let summary: Prose = ''
   const apply = (): ResultAsync<object, Failure> =>
     safeTry(async function* () {
       const restore = (from: Backup) => performRestore(context, {...order, from}, plan.warnings)

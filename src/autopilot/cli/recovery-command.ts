@@ -2,6 +2,7 @@ import {confirm, type ChangeFlags} from '../../cli/change.js'
 import {saveSecret} from '../../cli/resource/secrets.js'
 import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {isWithin, localPath} from '../core/programs/paths.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
@@ -76,13 +77,13 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const nodes = usesCopies ? (await this.unwrap(pve.repository(Inventory).resources('node'))).nodes : []
     for (const {node} of nodes) {
       const obstacle = await sshObstacle(pve, node, nodeShell(autopilot))
-      if (obstacle !== undefined) await this.warning(`${obstacle.message}. ${obstacle.hint}`)
+      if (obstacle !== undefined) await this.warning(prose`${obstacle.message}. ${obstacle.hint}`)
     }
 
     const names = missing.map(({storage}) => storage).join(', ')
     await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
     for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
-      await this.warning(`cannot add ${subject}: ${message}`)
+      await this.warning(prose`cannot add ${subject}: ${message}`)
     const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
     return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
   }
@@ -224,7 +225,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     if (!isWhole || installedFile === undefined || !this.prompt.possible || this.format !== 'table') return
     await this.printNow(report)
     const [command, ...flags] = startCommand(bundle)
-    const line = ['homelab', 'autopilot', command, ...flags].join(' ')
+    const line = String(homelab`autopilot ${command} ${flags}`)
     this.note('\nTwo autopilots would run every job twice, and delete backups that the other one needs.')
     const question = `Has the old autopilot stopped permanently? If you answer yes, "${line}" starts the new one.`
     if (!(await this.unwrap(this.prompt.confirm(question, line, false)))) return

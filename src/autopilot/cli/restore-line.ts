@@ -7,6 +7,7 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
 import type {backupFlags} from './chosen-backup.js'
 import type {FlagValues} from '../../cli/list-command.js'
+import {homelab, joinProse, type Advice} from '../../domain/text/advice.js'
 
 /** The flags that say where and how `autopilot restore` writes. */
 export const placeFlags = {
@@ -33,19 +34,19 @@ export const placeFlags = {
 type PlaceFlags = Partial<FlagValues<typeof backupFlags & typeof placeFlags>> & {readonly 'dry-run'?: boolean}
 
 /** Returns the command that repeats a restore with the backup that has this ID. */
-export function restoreLine(service: string, backup: string, flags: PlaceFlags, cwd: string): string {
+export function restoreLine(service: string, backup: string, flags: PlaceFlags, cwd: string): Advice {
   // A failed restore may have left the readable files in the folder, and a whole backup needs an empty one.
   const folder = flags.to === undefined ? undefined : path.resolve(cwd, flags.to)
   const isUsed = folder !== undefined && flags.path === undefined && !isEmptyOrNew(folder)
   const values = defined({from: flags.from, path: flags.path, as: flags.as, to: isUsed ? `${folder}-older` : flags.to})
   const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
   for (const flag of ['in-place', 'allow-other-disk', 'dry-run'] as const) if (flags[flag]) words.push(`--${flag}`)
-  return shellLine(['homelab', 'autopilot', 'restore', service, '--backup', backup, ...words])
+  return homelab`autopilot restore ${service} --backup ${backup} ${words}`
 }
 
 /** Adds the restore command to the failure to load a config file, because users often mistake `--file` for `--path`. */
 export function fileFlagFailure(failed: Failure, file: string, service: string): Failure {
   const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
-  if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: [failed.hint ?? [], hint].flat().join('\n')}
+  if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: joinProse([failed.hint, hint], '\n')}
   return failure('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
 }

@@ -9,6 +9,7 @@ import {failure} from '../../domain/failure.js'
 import {THEME_STYLE} from '../../domain/text/theme.js'
 import {NO_CHANNEL} from '../core/settings/notification.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 /** Matches `127.0.0.1:8417` and `[::1]:8417`. */
 const ADDRESS = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/
@@ -16,9 +17,6 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|::1)$/i
 
 /** File name of the dashboard's self-signed certificate in the state folder. */
 export const CERTIFICATE_FILE = 'dashboard-cert.pem'
-
-/** The flag that lets other devices, such as a phone, open the dashboard. */
-export const LISTEN_ON_NETWORK = '--listen 0.0.0.0:8417'
 
 export const serveFlags = {
   listen: Flags.custom<string>({
@@ -127,6 +125,6 @@ export function dashboardAssets(root: string): Readonly<Record<'script' | 'style
 }
 
 /** Returns the warnings about the config file that the daemon prints when it starts. */
-export function startWarnings({channels, warnings}: AutopilotSettings): readonly string[] {
+export function startWarnings({channels, warnings}: AutopilotSettings): readonly Prose[] {
   return channels.length === 0 ? [NO_CHANNEL, ...warnings] : warnings
 }

@@ -8,6 +8,7 @@ import type {AutopilotDraft} from '../platforms/proxmox/discovery.js'
 import type {Programs} from '../core/programs/program.js'
 import {validName} from '../core/settings/known-guest.js'
 import {pluginOf} from './plugins.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -64,7 +65,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
-    '# To change this file: homelab autopilot add --help, or homelab autopilot edit',
+    String(prose`# To change this file: ${homelab`autopilot add --help`}, or ${homelab`autopilot edit`}`),
     '# To enable an example line, such as #except, remove the leading #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',

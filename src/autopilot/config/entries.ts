@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {insertSetting, removeAt, replaceAt, servicePath, valueAt, valuesOf, type Path} from './insert.js'
 import {existingText, loadAutopilot, serviceFiles, type AutopilotOptions} from './load.js'
 import {changeConfig, checkEditable, overwriteConfig} from './save.js'
@@ -46,7 +47,7 @@ export function prepareEdit(
     yield* loadAutopilot(environment, {...options, text: edits[0]!.after, serviceTexts}).mapErr((invalid): Failure => ({
       kind: 'refused',
       message: `nothing was changed, because the result would be invalid: ${invalid.message}`,
-      hint: 'Change those settings first: homelab autopilot edit',
+      hint: prose`Change those settings first: ${homelab`autopilot edit`}`,
     }))
     const save = () =>
       changeConfig(main, environment, () => {

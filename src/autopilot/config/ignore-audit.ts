@@ -4,6 +4,7 @@ import {addAuditIgnore} from '../../config/contexts.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {ignoreRuleText, ruleFor} from '../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {adviceFor, isIgnorableAudit} from '../backup/catalog/findings.js'
 import {subjectOf} from '../backup/finding-alerts.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -31,7 +32,7 @@ export async function planAuditIgnore(
 ): Promise<Result<AuditIgnorePlan, Failure>> {
   if (!isIgnorableAudit(finding))
     return fail('refused', `finding ${finding.id} cannot be ignored, because no backups are made: ${finding.message}`, {
-      hint: adviceFor(finding).join('. '),
+      hint: sentences(...adviceFor(finding)),
     })
 
   const faults = finding.audit?.faults ?? []
@@ -40,13 +41,13 @@ export async function planAuditIgnore(
   // The next deployment would overwrite a change to the container's copy.
   if (await isDeployed(autopilot))
     return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
-      hint: `${byHand}. Then run: homelab autopilot deploy`,
+      hint: prose`${byHand}. Then run: ${homelab`autopilot deploy`}`,
     })
   // A change would end the approval of a project file.
   if (project) return fail('refused', `the context ${name} comes from the project file ${file}`, {hint: byHand})
   if (file === undefined)
     return fail('refused', 'the connection comes from environment variables, so it has no config file', {
-      hint: 'To save it as a context: homelab auth login',
+      hint: prose`To save it as a context: ${homelab`auth login`}`,
     })
   return ok({finding, context: {file, name}, entries})
 }

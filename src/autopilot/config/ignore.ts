@@ -3,6 +3,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
 import {acknowledge} from '../backup/findings.js'
@@ -47,7 +48,7 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   if (finding === undefined) {
     const ids = catalog.openFindings().map((open) => open.id)
     return fail('not-found', `finding "${id}" not found`, {
-      hint: didYouMean(id, ids) || 'To list the open findings: homelab autopilot status',
+      hint: didYouMean(id, ids) || prose`To list the open findings: ${homelab`autopilot status`}`,
     })
   }
 
@@ -55,7 +56,7 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   const service = settings.services.find(({name}) => name === finding.service)
   if (ignore === undefined || service === undefined)
     return fail('refused', `finding ${id} cannot be ignored, because no setting applies to it: ${finding.message}`, {
-      hint: adviceFor(finding).join('. '),
+      hint: sentences(...adviceFor(finding)),
     })
 
   const {setting} = ignore
@@ -121,7 +122,7 @@ export function previewIgnore(
     // The next deployment would overwrite a change to the container's copy.
     if (!plan.isListed && (await isDeployed(autopilot)))
       return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
-        hint: `Add ${plan.line} to the service ${plan.service.name} with homelab autopilot edit. Then run: homelab autopilot deploy`,
+        hint: prose`Add ${plan.line} to the service ${plan.service.name} with ${homelab`autopilot edit`}. Then run: ${homelab`autopilot deploy`}`,
       })
     yield* checkEditable(file, environment)
     const edited = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])

@@ -2,6 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {ok, Result} from 'neverthrow'
 import {isMap, isNode, isPair, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {escapeControls, inline} from './draft.js'
 
 /** The keys that lead to a value in a YAML file. The first one is the index of the YAML document. */
@@ -45,7 +46,7 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
     'not-supported',
     `cannot add ${keys.join('.')} automatically: the edit would also change other settings, e.g. ones that share a YAML anchor`,
     {
-      hint: `Add ${inline(value)} by hand: homelab autopilot edit`,
+      hint: prose`Add ${inline(value)} by hand: ${homelab`autopilot edit`}`,
     },
   )
 }
@@ -118,7 +119,7 @@ function checkEdit(after: string, wanted: unknown, path: Path): Result<string, F
 function notEditable(path: Path): Result<never, Failure> {
   const keys = path.filter((key) => typeof key === 'string').join('.') || 'the entry'
   return fail('not-supported', `cannot change ${keys}: the edit would also change other settings`, {
-    hint: 'Change it by hand: homelab autopilot edit',
+    hint: prose`Change it by hand: ${homelab`autopilot edit`}`,
   })
 }
 

@@ -14,8 +14,8 @@ import {CLUSTER_EXPORT, copyTargets, destinationsOf, storesFiles} from '../core/
 import {storedName, type AutopilotSettings} from '../core/settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {decodeText} from '../../domain/text/decode.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {guardFile, guardSecretFile} from '../../config/file-guard.js'
 import type {Violation} from '../../config/format/cross-checks.js'
 import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
@@ -226,7 +226,7 @@ function copyProblems({copies, services, skipped}: AutopilotSettings): string[] 
 }
 
 /** Finds services that would share their backups with a renamed service, and prune them. */
-function storedNameProblems({services, skipped}: AutopilotSettings): {message: string; remedy: string}[] {
+function storedNameProblems({services, skipped}: AutopilotSettings): {message: string; remedy: Prose}[] {
   const all = [...services, ...skipped]
   return all.flatMap((renamed) =>
     all
@@ -256,7 +256,7 @@ function invalid(problems: readonly ConfigProblem[]): Failure {
     'config-invalid',
     'autopilot config file',
     problems,
-    'to check again: homelab autopilot validate',
+    prose`to check again: ${homelab`autopilot validate`}`,
   )
 }
 
@@ -280,9 +280,9 @@ export function findAutopilotFile(
   if (found === undefined) {
     return hasProjectFile
       ? fail('not-found', `the config file ${projectFile} is not approved yet`, {
-          hint: `To use it: homelab config trust ${shellWord(projectFile)}`,
+          hint: prose`To use it: ${homelab`config trust ${projectFile}`}`,
         })
-      : fail('not-found', 'no autopilot config file found', {hint: 'To create one: homelab autopilot init'})
+      : fail('not-found', 'no autopilot config file found', {hint: prose`To create one: ${homelab`autopilot init`}`})
   }
 
   if (hasProjectFile) onUnapproved(projectFile)
@@ -320,7 +320,7 @@ function read(file: string, source: string, {uid}: AppEnvironment): Result<strin
       {
         file,
         message: missing ? 'does not exist' : `cannot be read (${code})`,
-        remedy: missing ? 'to create it: homelab autopilot init' : 'check the permissions of the file',
+        remedy: missing ? prose`to create it: ${homelab`autopilot init`}` : 'check the permissions of the file',
       },
     ])
   }

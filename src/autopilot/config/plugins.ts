@@ -3,8 +3,8 @@ import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 
 import type {Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {parseDuration} from '../../domain/time/duration.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {changedSinceApproval} from '../../config/approved-copy.js'
 import {guardFile, guardFolder} from '../../config/file-guard.js'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
@@ -63,7 +63,7 @@ function pluginFileProblems(file: string, uid: number | undefined): ConfigProble
   if (problems.length > 0) return problems.slice(0, 1)
   // Windows has neither user IDs nor an executable bit.
   const isExecutable = uid === undefined || (fs.statSync(file).mode & 0o111) !== 0
-  return isExecutable ? [] : [{file, message: 'is not executable', remedy: `chmod +x ${shellWord(file)}`}]
+  return isExecutable ? [] : [{file, message: 'is not executable', remedy: runOn('this-computer')`chmod +x ${file}`}]
 }
 
 /**
@@ -83,5 +83,5 @@ export function checkPlugins(plugins: readonly Plugin[]): Result<void, Failure> 
 }
 
 function invalid(problems: readonly ConfigProblem[]): Failure {
-  return problemsFailure('config-invalid', 'plugin', problems, 'to check again: homelab autopilot validate')
+  return problemsFailure('config-invalid', 'plugin', problems, prose`to check again: ${homelab`autopilot validate`}`)
 }

@@ -9,6 +9,7 @@ import {approve} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {definesService, insertSetting, valuesOf, type Insertion} from './insert.js'
 import {existingText, serviceFiles, type AutopilotOptions} from './load.js'
 import {holdsPlainSecret} from './settings.js'
@@ -44,7 +45,8 @@ export function changeConfig<T>(
  * Passes on any failure of `decodeText`.
  */
 export function checkEditable(file: string, environment: AppEnvironment): Result<string, Failure> {
-  if (!isFile(file)) return fail('not-found', `${file} does not exist`, {hint: 'To create it: homelab autopilot init'})
+  if (!isFile(file))
+    return fail('not-found', `${file} does not exist`, {hint: prose`To create it: ${homelab`autopilot init`}`})
   try {
     if (approvedProject(file, environment)?.isCurrent === false) return err(changedSinceApproval(file))
     fs.accessSync(path.dirname(fs.realpathSync(file)), fs.constants.W_OK)

@@ -1,6 +1,7 @@
-import {shellLine} from '../../domain/text/shell-words.js'
 import {CLUSTER, serviceOf, type Monitored} from './settings/monitored.js'
 import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
+import {Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
+import {splitProse} from './prose-lines.js'
 
 interface AlertText {
   /** The service, node or other subject of the alert. The title starts with this name. */
@@ -8,7 +9,7 @@ interface AlertText {
   /** The part of the alert title after the name, such as `backup failed`. Default: the standard title of the event. */
   readonly title?: string
   /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
-  readonly body: string
+  readonly body: Prose
   /**
    * The kind of problem that this alert is about. By default, it is derived from `event`. A "resolved" alert sets it
    * explicitly, to say what was resolved.
@@ -50,56 +51,56 @@ export interface GoodNews extends AlertText {
  */
 export type Alert = GoodNews | ProblemAlert
 
-/**
- * Builds the command suggestion for an alert, such as `To see more: homelab doctor`. Every word is quoted for the
- * shell, so names from servers are safe.
- */
-export function nextStep(purpose: string, ...words: readonly string[]): NextStep {
-  return `${purpose}: ${shellLine(['homelab', ...words])}` as NextStep
+/** Builds the command suggestion for an alert, such as `To see more: homelab doctor`. */
+export function nextStep(purpose: string, command: Advice): NextStep {
+  return new Advice([`${purpose}: `, ...command.parts])
 }
 
 /** Returns the command that diagnoses a failed health check. */
 export function healthStep(subject: Monitored): NextStep {
   const service = serviceOf(subject)
-  if (service !== undefined) return nextStep('To see more', 'autopilot', 'check', service)
-  if (CLUSTER.has(subject.kind)) return nextStep('To see more', 'doctor')
-  if (subject.kind === 'folder') return nextStep('To see more', 'autopilot', 'estimate')
-  return nextStep(
-    'To see more',
-    'autopilot',
-    ['docker', 'internet', 'memory'].includes(subject.kind) ? 'check' : 'validate',
-  )
+  if (service !== undefined) return nextStep('To see more', homelab`autopilot check ${service}`)
+  if (CLUSTER.has(subject.kind)) return nextStep('To see more', homelab`doctor`)
+  if (subject.kind === 'folder') return nextStep('To see more', homelab`autopilot estimate`)
+  const isChecked = ['docker', 'internet', 'memory'].includes(subject.kind)
+  return nextStep('To see more', isChecked ? homelab`autopilot check` : homelab`autopilot validate`)
 }
 
 /** Returns the alert for a state database that cannot be read or written. */
 export function stateAlert(body: string): ProblemAlert {
-  const step = nextStep('To check the result', 'autopilot', 'status')
+  const step = nextStep('To check the result', homelab`autopilot status`)
   return {event: 'disk_space_warning', name: 'state of the autopilot', title: 'cannot be saved', body, nextStep: step}
 }
 
-const COMMAND = /\bhomelab [a-z]/
-
-interface SplitAdvice {
-  /** The sentences of an error hint that contain no `homelab` command. */
-  readonly explanations: string[]
+interface AlertAdvice {
+  /** The sentences that do not name this program. */
+  readonly explanations: readonly string[]
+  /** True if there are other sentences. */
   readonly hasCommand: boolean
-  /**
-   * The command to suggest in the alert: the first `homelab` command in the advice text. Absent if that command is not
-   * trusted (see `splitAdvice`).
-   */
-  readonly step?: NextStep
+  /** The first of the others, if it ends with its only command. */
+  readonly step: NextStep | undefined
 }
 
 /**
- * Splits an error hint into explanatory text and a suggested command, for use in an alert. Hints can quote file names,
- * in which an attacker could hide a command. So the command is dropped unless it is in `trusted`.
- * @param trusted commands that contain no text from a server, guest or backup
+ * Lays out advice for an alert, which has a line for each sentence and suggests one command. Only a command value can
+ * become that step. An alert has no formatting to tell it from a file name that imitates one, so such text is left out.
  */
-export function splitAdvice(advice: string, trusted: readonly string[]): SplitAdvice {
-  const sentences = advice.split(/\n|(?<=\.) (?=[A-Z])/).flatMap((sentence) => sentence.trim() || [])
-  const explanations = sentences.filter((sentence) => !COMMAND.test(sentence))
-  const suggestion = sentences.find((sentence) => COMMAND.test(sentence))?.replace(/\.$/, '')
-  if (suggestion === undefined) return {explanations, hasCommand: false}
-  const isTrusted = trusted.includes(suggestion.slice(suggestion.search(COMMAND)))
-  return {explanations, hasCommand: true, ...(isTrusted && {step: suggestion as NextStep})}
+export function alertAdvice(advice: Prose): AlertAdvice {
+  const lines = splitProse(advice, /\n|(?<=\.) (?=[A-Z])/)
+  const texts = lines.map((line) => String(line).trim())
+  const first = lines.find(namesProgram)
+  return {
+    explanations: texts.filter((text) => text !== '' && !namesProgram(text)),
+    hasCommand: first !== undefined,
+    step: first === undefined ? undefined : asStep(first),
+  }
+}
+
+const namesProgram = (text: Prose): boolean => /\bhomelab [a-z]/.test(String(text))
+
+function asStep(sentence: Prose): NextStep | undefined {
+  const [purpose, line, ...rest] = partsOf(sentence)
+  if (typeof purpose !== 'string' || namesProgram(purpose) || typeof line !== 'object') return undefined
+  const isSingle = line.commands.length === 1 && rest.every((part) => part === '.')
+  return isSingle && line.commands[0]?.[0] === 'homelab' ? new Advice([purpose.trimStart(), line]) : undefined
 }

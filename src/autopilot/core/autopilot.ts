@@ -20,6 +20,7 @@ import type {CheckKind} from './drivers/check.js'
 import type {Activity} from './drivers/hypervisor.js'
 import type {HealthCheck} from './settings/health-check.js'
 import type {Updater} from './settings/update.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 /** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
 export type FolderUse = 'create' | 'read'
@@ -67,7 +68,7 @@ export interface Installation extends Wiring {
   /** Called once per second while transfers are running, and with an empty list after the last one. */
   readonly onProgress?: (transfers: readonly TransferStatus[]) => void
   /** Told about failures that do not fail a run, such as a snapshot that could not be deleted. */
-  readonly onWarning?: (text: string) => void
+  readonly onWarning?: (text: Prose) => void
   /** The `--file` value to add to commands suggested in alerts. Absent if the config file is at a default path. */
   readonly customFile?: string
   readonly programs: Programs
@@ -111,7 +112,7 @@ export class Autopilot {
   /**
    * Why the edited config file was rejected, or empty if it was loaded. Absent in commands that do not watch the file.
    */
-  fileProblem: string | undefined
+  fileProblem: Prose | undefined
   /** Why the last heartbeat request failed, or empty if it succeeded. Absent before the first heartbeat. */
   heartbeatProblem: string | undefined
 

@@ -4,7 +4,7 @@ import path from 'node:path'
 import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, runOn, type Advice, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {DESTINATION_MARKER} from '../core/drivers/metadata.js'
 import type {DestinationSettings} from '../core/settings/settings.js'
@@ -110,8 +110,8 @@ export function expectMarker(root: string, autopilot: Autopilot): void {
 }
 
 /** Returns the command with which the user confirms that a destination now has a different disk or repository. */
-export function adoptCommand({isPrimary, name}: Named): string {
-  return `homelab autopilot backup adopt${isPrimary ? '' : ` ${shellWord(name)}`}`
+export function adoptCommand({isPrimary, name}: Named): Advice {
+  return homelab`autopilot backup adopt ${isPrimary ? [] : [name]}`
 }
 
 /**
@@ -207,7 +207,7 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
   return found.andThen((mountPoint) => {
     if (mountPoint === undefined) return ok()
     return fail('refused', `no disk is mounted on ${mountPoint}, although /etc/fstab lists one`, {
-      hint: `Mount the disk: mount ${shellWord(mountPoint)}. To use the folder without that disk: ${adoptCommand(destination)}`,
+      hint: prose`Mount the disk: ${runOn('this-computer')`mount ${mountPoint}`}. To use the folder without that disk: ${adoptCommand(destination)}`,
       details: {reason: 'folder-away', root},
     })
   })
@@ -215,7 +215,7 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
 
 function wrongDiskFailure(root: string, destination: Named): Failure {
   return failure('refused', `cannot find the earlier backups in ${root}; is its disk connected?`, {
-    hint: `Check whether the disk is mounted. To use a new disk, mount it and run: ${adoptCommand(destination)}`,
+    hint: prose`Check whether the disk is mounted. To use a new disk, mount it and run: ${adoptCommand(destination)}`,
     details: {reason: 'folder-away', root},
   })
 }
@@ -240,12 +240,12 @@ function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): R
  * Returns how to take over an unreadable backup folder of another user, which is common on a new computer. If the mode
  * lets the owner read the folder and its marker, this user is not the owner. Otherwise returns undefined.
  */
-function ownerHint(root: string): string | undefined {
+function ownerHint(root: string): Prose | undefined {
   const marker = path.join(root, DESTINATION_MARKER)
   const ownerMay = (file: string, bits: number): boolean => (fs.statSync(file).mode & bits) === bits
   if (!fs.existsSync(root) || !ownerMay(root, 0o500)) return undefined
   if (fs.existsSync(marker) && !ownerMay(marker, 0o400)) return undefined
   // `chown -R` does not follow a symbolic link.
-  const command = `sudo chown -R "$(id -u)" ${shellWord(fs.realpathSync(root))}`
-  return `The folder belongs to another user. If it holds only your own files, take it over: ${command}`
+  const command = runOn('this-computer')`sudo chown -R "$(id -u)" ${fs.realpathSync(root)}`
+  return prose`The folder belongs to another user. If it holds only your own files, take it over: ${command}`
 }

@@ -12,6 +12,7 @@ import {monitored, clusterUnreachableText, type Monitored} from '../core/setting
 import type {ClusterFacts} from './cluster-health.js'
 import type {Health} from '../core/settings/health.js'
 import {stallReason} from '../../domain/cluster/stalled.js'
+import {homelab} from '../../domain/text/advice.js'
 
 export const API = monitored('api')
 const QUORUM = monitored('quorum')
@@ -21,8 +22,7 @@ const MIN_DAYS_LEFT = 7
 const FULL = 0.99
 const DEPLOY_STEP = nextStep(
   'To renew the login, run this on the machine that deployed the autopilot',
-  'autopilot',
-  'deploy',
+  homelab`autopilot deploy`,
 )
 
 /** True for a node or storage that was removed from the cluster. */
@@ -93,7 +93,7 @@ export function clusterObservations(
           if (unavailableOn.has(key)) return []
           const [full] = fullStorages([entry])
           const soon = daysLeft < MIN_DAYS_LEFT ? `the storage will be full in ${Math.ceil(daysLeft)} days` : undefined
-          const problem = full === undefined ? soon : `${full.message}, ${full.evidence}`
+          const problem = full === undefined ? soon : `${full.message}, ${String(full.evidence)}`
           const isFull = full !== undefined && usedBytes >= totalBytes * FULL
           return [
             {

@@ -1,5 +1,5 @@
 import type {Autopilot} from '../core/autopilot.js'
-import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
+import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
 import {lockId} from '../core/causes.js'
 import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
@@ -7,6 +7,7 @@ import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {DAY_MS} from '../../domain/time/duration.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
 import {ALL_NODES, monitored} from '../core/settings/monitored.js'
@@ -153,10 +154,7 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'quorum',
  */
 export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): ProblemAlert {
   const {check, code, evidence, fix = '', message, severity, subject} = finding
-  // Alerts must never suggest a command that an attacker could have injected. A single `homelab` command from `doctor`
-  // is safe, because the names in it are shell-quoted.
-  const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
-  const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
+  const {step = nextStep('To see more', homelab`doctor`)} = alertAdvice(prose`To fix it: ${fix}`)
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || code === 'ceph-degraded')
   const urgency = {problem: CRITICAL.has(check) ? 'critical' : 'warning', warning: 'warning', notice: 'info'} as const
   return {
@@ -164,7 +162,7 @@ export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): Pr
     id: idOf(finding),
     severity: urgency[severity],
     name: `${subject}: ${message}`,
-    body: evidence === undefined ? message : `${message} (${evidence})`,
+    body: evidence === undefined ? message : prose`${message} (${evidence})`,
     nextStep: step,
     ...(code === 'guest-locked' && {impact: 'A locked guest cannot be backed up.'}),
     outage: isSideEffect ? monitored('node', offlineNode).name : undefined,

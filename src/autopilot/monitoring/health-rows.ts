@@ -2,12 +2,13 @@ import {defined} from '../../domain/defined.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import type {HealthState, Health} from '../core/settings/health.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 export interface HealthRow {
   readonly name: string
   /** The health state. `warning` means that space is running out, or that a certificate expires soon. */
   readonly state: HealthState | 'warning'
-  readonly problem?: string
+  readonly problem?: Prose
   /** The name of the failing dependency that makes this health check fail. */
   readonly cause?: string
   readonly since: string

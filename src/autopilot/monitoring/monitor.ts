@@ -263,7 +263,7 @@ export class Monitor {
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? await this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await observeThisMachine(this.autopilot)),
-      ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
+      ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem?.toString()),
       // Send an alert if the heartbeat URL cannot be reached. If the URL is mistyped, the external monitor never
       // receives a first heartbeat, and so would never raise an alarm itself.
       ...this.own('heartbeat', '', 'service_down', this.autopilot.heartbeatProblem).map((result) => ({

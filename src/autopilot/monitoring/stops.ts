@@ -3,6 +3,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
 import type {NextStep} from '../core/settings/notification.js'
 import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
+import {homelab} from '../../domain/text/advice.js'
 
 interface DeclaredStop extends Pick<Activity, 'starts'> {
   /** When the service had stopped, in ms since 1970. */
@@ -19,7 +20,7 @@ export function hasDeclaredStop(state: ValueStore, service: string): boolean {
 
 /** Returns the advice for a guest that is down, and may have been shut down outside the autopilot. */
 export function declareStopStep(service: string): NextStep {
-  return nextStep('If you shut it down on purpose', 'autopilot', 'stop', service)
+  return nextStep('If you shut it down on purpose', homelab`autopilot stop ${service}`)
 }
 
 /** Records that a service has just been stopped on purpose. */

@@ -1,6 +1,7 @@
 import {nextStep} from '../core/alert.js'
 import type {Channel} from '../core/settings/settings.js'
 import type {AutopilotState} from '../core/state/state.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** Returns the name under which a notification channel's own failures are reported and stored. */
 export const nameOf = ({name}: Channel): string => `channel ${name}`
@@ -8,11 +9,11 @@ export const nameOf = ({name}: Channel): string => `channel ${name}`
 export const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
 /** Returns a warning for each channel whose last delivery failed, even if no alert is queued any more. */
-export function channelWarnings({messages}: AutopilotState, channels: readonly Channel[]): string[] {
+export function channelWarnings({messages}: AutopilotState, channels: readonly Channel[]): Prose[] {
   return messages.open('channel').flatMap(({name, turns}) => {
     const channel = channels.find((known) => name === nameOf(known) || name === recipientOf(known))
     if (channel === undefined) return []
-    const step = nextStep('To test the channel', 'autopilot', 'notify', channel.name)
-    return `alerts were not delivered to ${name}: ${turns.at(-1)?.text}. ${step}`
+    const step = nextStep('To test the channel', homelab`autopilot notify ${channel.name}`)
+    return prose`alerts were not delivered to ${name}: ${turns.at(-1)?.text}. ${step}`
   })
 }

@@ -8,19 +8,18 @@ import type {Autopilot} from '../core/autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
 import {serviceInName} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
-import {withConfigFile} from '../core/settings/suggested-commands.js'
+import {forConfigFile} from '../core/settings/suggested-commands.js'
 import {dashboardBaseUrl, isLoopbackUrl} from '../core/state/daemons.js'
 import type {StoredNotification} from '../core/state/messages.js'
 import {nextStep, type Alert} from '../core/alert.js'
+import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 
 const RETRY_MS = 30_000
 /** If a channel has queued notifications with more than this many different causes, they are sent as one digest. */
 const MAX_SEPARATE = 3
 const REJECTED = nextStep(
   'This channel rejected the text of the alert. To read the full alert',
-  'autopilot',
-  'notify',
-  '--history',
+  homelab`autopilot notify --history`,
 )
 /** The fractional part of the golden ratio. Its multiples, modulo 1, spread evenly between 0 and 1. */
 const GOLDEN = 0.618_033_988_749_895
@@ -46,23 +45,24 @@ export class Delivery {
       event,
       severity: ('severity' in alert ? alert.severity : undefined) ?? kindOfEvent(event).severity,
       service: name,
-      text: step === undefined ? body : `${body}\n${step}`,
+      text: this.text(joinProse([body, step], '\n')),
       createdAt: this.autopilot.timing.now(),
-      ...defined({nextStep: step, title}),
+      ...defined({nextStep: step && this.text(step), title}),
     }
   }
 
-  /**
-   * Builds one message from notifications. If the config file is not at a default path, `--file` is added to the
-   * suggested commands.
-   */
+  /** Returns text as it is sent. If the config file is not at a default path, its commands get `--file`. */
+  text(text: Prose): string {
+    return String(forConfigFile(text, this.autopilot.installation.customFile))
+  }
+
+  /** Builds one message from notifications. */
   message(id: string, notifications: readonly Notification[]): Message {
-    const {installation, settings} = this.autopilot
-    const withFile = (text: string): string => withConfigFile(text, installation.customFile)
+    const {settings} = this.autopilot
     const payload = notifications.map((notification): Notification => {
       const {cause, createdAt, event, nextStep: step, phase, service, severity, text, title} = notification
-      const optional = defined({phase, cause, title, nextStep: step && withFile(step)})
-      return {id: notification.id, event, severity, service, text: withFile(text), createdAt, ...optional}
+      const optional = defined({phase, cause, title, nextStep: step})
+      return {id: notification.id, event, severity, service, text, createdAt, ...optional}
     })
     return {
       ...messageOf(id, payload, zonedTimeFormatter(settings.timeZone)),
@@ -73,6 +73,7 @@ export class Delivery {
   /** Sends queued notifications through one channel, and records each result. Returns the failure, if there was one. */
   async send(channel: Channel, due: readonly StoredNotification[]): Promise<Failure | undefined> {
     const {programs, state, timing} = this.autopilot
+    const rejected = this.text(REJECTED)
     let partial: Failure | undefined
     for (const [id, notifications] of this.byMessageId(due)) {
       const ids = notifications.map((notification) => notification.id)
@@ -84,7 +85,7 @@ export class Delivery {
       // If the server rejects an alert's text, as spam filters do, send only the title. Otherwise, the alert would
       // block all later ones in the queue.
       if (sent.isErr() && sent.error.kind === 'refused')
-        sent = await send(notifications.map((notification) => ({...notification, text: REJECTED, nextStep: REJECTED})))
+        sent = await send(notifications.map((notification) => ({...notification, text: rejected, nextStep: rejected})))
       // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
       if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
       else if (sent.isErr()) {

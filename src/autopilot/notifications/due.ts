@@ -83,7 +83,7 @@ export function dueMessage(
     const impacts = problems.flatMap(({effect}) => effect ?? [])
     const current = phase === 'ends' ? [] : problems
     const latest = current.at(-1)
-    const nextStep = latest?.nextStep
+    const nextStep = latest?.nextStep?.toString()
     // "recovered" is the natural opposite of "down". For other problems, the title has to say which one has ended.
     const isResolved = phase === 'ends' && topic !== 'health'
     return {

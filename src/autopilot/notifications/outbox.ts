@@ -13,6 +13,8 @@ import {nameOf, recipientOf} from './channel-failures.js'
 import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
+import {homelab} from '../../domain/text/advice.js'
+import {forConfigFile} from '../core/settings/suggested-commands.js'
 
 interface UnsentMessage {
   readonly channel: string
@@ -48,8 +50,8 @@ export class Outbox {
    * to send them.
    */
   queue(alert: Alert): void {
-    const {settings, state, timing} = this.autopilot
-    const {body: text, event, name, id = name, since, title} = alert
+    const {installation, settings, state, timing} = this.autopilot
+    const {body, event, name, id = name, since, title} = alert
     const {isEnd = false, topic: eventTopic} = kindOfEvent(event)
     const topic = alert.topic ?? eventTopic
     if (topic === undefined) return this.announce(alert, settings.channels)
@@ -61,8 +63,8 @@ export class Outbox {
       const turn: SubjectChange = {
         at: nextAfter(known.turns.at(-1), timing.now()),
         event,
-        text,
-        ...defined({effect, since, title, severity, nextStep: step}),
+        text: this.delivery.text(body),
+        ...defined({effect, since, title, severity, nextStep: step && forConfigFile(step, installation.customFile)}),
         ...(!isEnd && this.possibleCauses(alert as ProblemAlert)),
       }
       const subject = {key, name, turns: [...known.turns, turn]}
@@ -307,7 +309,7 @@ export class Outbox {
     // Track a rejected email recipient separately from a failed channel, so that the email channel can still report the
     // problem to its other recipients.
     const isPartial = failed?.kind === 'partial'
-    const step = nextStep('To test the channel', 'autopilot', 'notify', channel.name)
+    const step = nextStep('To test the channel', homelab`autopilot notify ${channel.name}`)
     state.transaction(() => {
       for (const name of [nameOf(channel), recipientOf(channel)]) {
         const problem = isPartial === (name === recipientOf(channel)) ? failed?.message : undefined

@@ -3,6 +3,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {blocksJob, limitationText, type Limitation} from '../core/settings/limitation.js'
 import {kindOf} from './service-kinds.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 
 interface LimitationReport {
   readonly limitations: readonly (Limitation & {readonly service: string})[]
@@ -10,7 +11,7 @@ interface LimitationReport {
    * Warnings about features that a host lacks, but that no scheduled job needs. There is one warning per feature, even
    * if it affects several services.
    */
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /**
    * The errors to report: hosts that lack a feature needed by a scheduled job (`not-supported`), and hosts that could
    * not be queried.
@@ -32,20 +33,21 @@ export async function findLimitations(autopilot: Autopilot): Promise<LimitationR
   )
   const found = answers.flatMap((answer) => (answer.ok ? answer.value : []))
   const problems = answers.flatMap((answer) => (answer.ok ? [] : answer))
-  const namesByText = new Map<string, Set<string>>()
+  const warned = new Map<string, {text: Prose; names: Set<string>}>()
   for (const {limitation, service} of found) {
     const text = limitationText(limitation)
     if (blocksJob(limitation, service)) {
-      const error = failure('not-supported', text, {details: {feature: limitation.feature}})
+      const error = failure('not-supported', String(text), {details: {feature: limitation.feature}})
       problems.push({target: service.name, ok: false, error})
     } else {
-      namesByText.set(text, (namesByText.get(text) ?? new Set<string>()).add(service.name))
+      const names = warned.get(String(text))?.names ?? new Set<string>()
+      warned.set(String(text), {text, names: names.add(service.name)})
     }
   }
 
   return {
     limitations: found.map(({limitation, service}) => ({service: service.name, ...limitation})),
-    warnings: [...namesByText].map(([text, names]) => `${[...names].join(', ')}: ${text}`),
+    warnings: [...warned.values()].map(({names, text}) => prose`${[...names].join(', ')}: ${text}`),
     problems,
   }
 }

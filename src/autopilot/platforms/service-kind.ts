@@ -1,6 +1,7 @@
 import type {Result, ResultAsync} from 'neverthrow'
 import type * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Activity, Hypervisor, PowerChange} from '../core/drivers/hypervisor.js'
 import type {Source} from '../core/drivers/source.js'
@@ -18,7 +19,7 @@ export type Fields = Readonly<Record<string, unknown>>
 /** A required setting that is missing from the config file, with advice on how to set it. */
 export interface Missing {
   readonly path: readonly string[]
-  readonly remedy: string
+  readonly remedy: Prose
 }
 
 /** Discovers services of one type on a host, for `autopilot init`. */

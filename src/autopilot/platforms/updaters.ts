@@ -1,5 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isImageUpdate, type Updater} from '../core/settings/update.js'
@@ -9,8 +10,8 @@ import {unraidUpdater} from './unraid/updates.js'
 import {kindOf} from './service-kinds.js'
 
 /** Returns the command that turns on updates for a service, with the most common strategy for its type. */
-export function addUpdatesCommand({compose, name}: ServiceSettings): string {
-  return `homelab autopilot add updates ${name} --strategy ${compose === undefined ? 'apt' : 'compose'}`
+export function addUpdatesCommand({compose, name}: ServiceSettings): Advice {
+  return homelab`autopilot add updates ${name} --strategy ${compose === undefined ? 'apt' : 'compose'}`
 }
 
 /** Chooses the updater for a service. */
@@ -21,7 +22,7 @@ export class Updaters {
     const {name, update} = service
     if (update === undefined) {
       return fail('refused', `the autopilot does not know how to update ${name}`, {
-        hint: `To turn on updates: ${addUpdatesCommand(service)}`,
+        hint: prose`To turn on updates: ${addUpdatesCommand(service)}`,
       })
     }
 

@@ -24,6 +24,7 @@ export interface Problem {
   readonly hold?: Hold | undefined
   /** When a loss was noticed, in ms since 1970. */
   readonly noticedAt?: number
+  readonly loss?: StoredFinding['loss']
 }
 
 /** The known facts about the backups of a service. */
@@ -64,6 +65,7 @@ export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): P
       message: findingText(loss),
       hold: loss.holds?.[0],
       noticedAt: loss.openedAt,
+      loss: loss.loss,
     })
   }
 

@@ -31,18 +31,16 @@ export function questionTexts(question: Question, dateOf: (time: number) => stri
 }
 
 /** Describes a backup from before a doubt, and one that has it. */
-function phrases({component, kind, message}: Problem): {before: string; after: string} {
+function phrases({component, kind, loss}: Problem): {before: string; after: string} {
   if (kind === 'test') return {before: 'with no failed restore test', after: 'which failed its restore test'}
   if (kind !== 'loss') {
     const name = component?.name ?? 'data'
     return {before: `with ${name} from before the problem`, after: `with ${name} missing or incomplete`}
   }
 
-  // A notice records its counts only in its message, which `treeNotice` words.
-  const [, changed, how] = /^(\d+) of \d+ files in .* were ((?:deleted or )?overwritten), /.exec(message) ?? []
-  if (how !== undefined)
-    return {before: `before the ${changed} files were ${how}`, after: `with the ${changed} files ${how}`}
-  const [, lost] = / lost (\d+) of \d+ files/.exec(message) ?? []
-  if (lost !== undefined) return {before: `before the ${lost} files were lost`, after: `without the ${lost} lost files`}
-  return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
+  if (loss === undefined)
+    return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
+  const {files, how} = loss
+  const after = how === 'lost' ? `without the ${files} lost files` : `with the ${files} files ${how}`
+  return {before: `before the ${files} files were ${how}`, after}
 }

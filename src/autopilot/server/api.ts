@@ -16,6 +16,7 @@ import {rangeOf} from './dashboard/request.js'
 import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
 import {stepOutput} from '../core/runs/output.js'
 import type {Site} from './dashboard/site.js'
+import {jsonOutput} from '../../domain/text/suggestions.js'
 
 const HEARTBEAT_MS = 15_000
 
@@ -75,7 +76,7 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
 }
 
 function json(c: Context, document: object): Response {
-  return c.json(withWholeSeconds(document))
+  return c.json(withWholeSeconds(jsonOutput(document)))
 }
 
 function jsonOrFailure(c: Context, result: Result<object, Failure>): Response {
@@ -86,7 +87,8 @@ function streamChanges(c: Context, changes: Changes): Response {
   return streamSSE(c, async (stream) => {
     const stopListening = changes.listen((batch) => {
       if (visitorOf(c)?.isValid() !== true) return stream.abort()
-      for (const {data, event} of batch) void stream.writeSSE({event, data: JSON.stringify(withWholeSeconds(data))})
+      for (const {data, event} of batch)
+        void stream.writeSSE({event, data: JSON.stringify(withWholeSeconds(jsonOutput(data)))})
     })
     // Proxies close idle connections, so the event stream sends an empty comment at regular intervals.
     const sendHeartbeat = (): void => void stream.write(': \n\n')

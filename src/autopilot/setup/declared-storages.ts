@@ -3,7 +3,7 @@ import {groupBy} from '../../domain/group-by.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {storageSettingFindings} from '../backup/audit/storage-settings.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {BackupSettings} from '../core/settings/settings.js'
@@ -45,7 +45,7 @@ export function declaredStorages(
  * Returns a warning for each difference between the config file and the cluster's name or existing storages. Returns
  * none for an unreachable cluster, which the callers report themselves.
  */
-export async function clusterDifferences(autopilot: Autopilot): Promise<string[]> {
+export async function clusterDifferences(autopilot: Autopilot): Promise<Prose[]> {
   const {backup, clusterName} = autopilot.settings
   if (clusterName === undefined && declaredStorages(backup).length === 0) return []
   const pve = await autopilot.cluster()
@@ -64,7 +64,7 @@ export async function clusterDifferences(autopilot: Autopilot): Promise<string[]
 }
 
 /** Returns a warning for each key that names a removed storage, or causes double backups. None if the cluster is unreachable. */
-export async function storageSettingWarnings(autopilot: Autopilot, batch: object): Promise<string[]> {
+export async function storageSettingWarnings(autopilot: Autopilot, batch: object): Promise<Prose[]> {
   const {backup, monitoring, services} = autopilot.settings
   if (!monitoring.cluster) return []
   const pve = await autopilot.cluster()
@@ -76,10 +76,10 @@ export async function storageSettingWarnings(autopilot: Autopilot, batch: object
   const {guests} = await reads.resources().unwrapOr({guests: []})
   const jobs = await reads.scheduledJobs().unwrapOr([])
   const drafts = storageSettingFindings(autopilot, {guests, jobs, isRemoved: (name) => removed.has(name)})
-  return drafts.map(({advice, message}) => `${message}. ${advice}`)
+  return drafts.map(({advice, message}) => prose`${message}. ${advice}`)
 }
 
-function storageDifferences({options, shared, storage}: StorageDefinition, values: StorageValues): string[] {
+function storageDifferences({options, shared, storage}: StorageDefinition, values: StorageValues): Prose[] {
   const actual = {
     port: options['port'] ?? 8007,
     username: options['username'] ?? 'root@pam',
@@ -90,6 +90,6 @@ function storageDifferences({options, shared, storage}: StorageDefinition, value
     .filter(([key, value]) => key in values && String(values[key]) !== String(value))
     .map(
       ([key, value]) =>
-        `storage ${storage} has ${key} ${value}, but the config file has ${values[key]}. Backups use the settings of the storage: homelab proxmox storage show ${shellWord(storage)}`,
+        prose`storage ${storage} has ${key} ${String(value)}, but the config file has ${String(values[key])}. Backups use the settings of the storage: ${homelab`proxmox storage show ${storage}`}`,
     )
 }

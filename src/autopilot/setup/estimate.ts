@@ -6,6 +6,7 @@ import type {ServiceEstimate, StorageEstimate} from '../destinations/estimate/st
 import type {Column} from '../../cli/output/columns.js'
 import {asBytes} from '../../cli/output/human.js'
 import {renderTable} from '../../cli/output/table.js'
+import {joinProse, type Prose} from '../../domain/text/advice.js'
 
 type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
 
@@ -39,7 +40,7 @@ export function estimateText(
     destinations = [],
     total,
   }: Pick<StorageEstimate, 'advice' | 'deduplication' | 'destinations' | 'total'>,
-): string {
+): Prose {
   if (services.length === 0) return 'there are no backups whose size can be estimated'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
     const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
@@ -50,15 +51,18 @@ export function estimateText(
     files: added(total.files, total.vzdump),
     restic: added(total.restic, total.pbs),
   }
-  return [
-    renderTable<Row>(services.length === 1 ? services : [...services, sum], columns, {header: true}).trimEnd(),
-    '',
-    ...notes,
-    ...guestNotes(services),
-    ...deduplication.map(deduplicationText),
-    ...downloadLines(destinations),
-    ...advice,
-  ].join('\n')
+  return joinProse(
+    [
+      renderTable<Row>(services.length === 1 ? services : [...services, sum], columns, {header: true}).trimEnd(),
+      '',
+      ...notes,
+      ...guestNotes(services),
+      ...deduplication.map(deduplicationText),
+      ...downloadLines(destinations),
+      ...advice,
+    ],
+    '\n',
+  )
 }
 
 function guestNotes(services: readonly ServiceEstimate[]): string[] {

@@ -17,12 +17,13 @@ import {clusterDifferences, storageSettingWarnings} from './declared-storages.js
 import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import {databaseLines} from '../cli/output/databases.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 
 interface OnlineReport {
   readonly checked: readonly TargetResult<object>[]
   readonly isValid: boolean
   /** The human-readable output of `validate --online`. */
-  readonly lines: readonly string[]
+  readonly lines: readonly Prose[]
   /** Additional fields for the JSON output of `autopilot validate --online`. */
   readonly details: object
 }
@@ -32,7 +33,7 @@ interface OnlineReport {
  * nothing.
  */
 export async function validateOnline(
-  command: {warning(text: string): Promise<void>},
+  command: {warning(text: Prose): Promise<void>},
   autopilot: Autopilot,
 ): Promise<OnlineReport> {
   const {settings} = autopilot
@@ -62,7 +63,8 @@ export async function validateOnline(
   for (const name of unscheduled) await command.warning(`${name}: ${UNSCHEDULED}`)
   const previews = allPreviews.filter(({target}) => !unscheduled.has(target))
   for (const preview of previews)
-    for (const text of (preview.ok && preview.value.warnings) || []) await command.warning(`${preview.target}: ${text}`)
+    for (const text of (preview.ok && preview.value.warnings) || [])
+      await command.warning(prose`${preview.target}: ${text}`)
   const readable = backedUp.filter((_, index) => allPreviews[index]?.ok)
   const scans = await fanOut(
     readable,
@@ -109,7 +111,7 @@ export async function validateOnline(
   const fitting = await reportSpace(command, destinations)
 
   if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE))
-    await command.warning(`the config file names a storage that the cluster lacks. ${ADD_STORAGE}`)
+    await command.warning(prose`the config file names a storage that the cluster lacks. ${ADD_STORAGE}`)
 
   const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
   const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]
@@ -123,7 +125,7 @@ export async function validateOnline(
         ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
         : failedText(result),
     ),
-    ...readOnly.map((problem) => `${failedText(problem)}\n  ${problem.error.hint}`),
+    ...readOnly.map((problem) => prose`${failedText(problem)}\n  ${problem.error.hint}`),
     ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
     ...accessLines(access),
     ...(readOnly.length === 0 ? fitting : []),

@@ -1,5 +1,6 @@
 import {failure, type Failure} from '../../domain/failure.js'
 import {utcText} from '../../domain/time/zone.js'
+import {commandLinesIn, homelab, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {RollbackPoint} from '../core/settings/update.js'
@@ -9,18 +10,18 @@ export function notInstalled(name: string, problem: string, rollbackPoint: Rollb
   return failure('task-failed', `the update of ${name} failed, but the service still works: ${problem}`, {
     hint:
       rollbackPoint === undefined
-        ? `To try again: homelab autopilot update ${name}`
-        : `To undo what was installed: homelab autopilot rollback ${name}`,
+        ? prose`To try again: ${homelab`autopilot update ${name}`}`
+        : prose`To undo what was installed: ${homelab`autopilot rollback ${name}`}`,
   })
 }
 
 export function rolledBack(name: string, problem: string, restored: RestoredData | undefined): Failure {
   const message = `${name} did not work after its update, which was undone: ${problem}`
-  const hint = `To see what is available: homelab autopilot update ${name} --check`
+  const hint = prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
   if (restored === undefined) return failure('rolled-back', message, {hint})
   const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
   return failure('rolled-back', `${message}. ${explanation}`, {
-    hint: restored.summary.replaceAll('\n', '\n  '),
+    hint: mapText(restored.summary, (part) => part.replaceAll('\n', '\n  ')),
     details: {restored},
   })
 }
@@ -29,7 +30,7 @@ export function cannotUndo(service: ServiceSettings, problem: string): Failure {
   return failure(
     'rollback-failed',
     `${service.name} does not work after its update, and there is no rollback point: ${problem}`,
-    {hint: `Repair the service manually. ${restoreHint(service)}`},
+    {hint: prose`Repair the service manually. ${restoreHint(service)}`},
   )
 }
 
@@ -37,19 +38,22 @@ export function tooLateToRollBack(name: string, problem: string, {time}: Rollbac
   return failure(
     'rollback-failed',
     `${name} does not work after its update of ${utcText(time)}, which was not undone: ${problem}`,
-    {hint: `To roll back (all data stored since the update will be lost): homelab autopilot rollback ${name}`},
+    {hint: prose`To roll back (all data stored since the update will be lost): ${homelab`autopilot rollback ${name}`}`},
   )
 }
 
 export function notUndone(service: ServiceSettings, problem: string, {hint, message}: Failure): Failure {
-  const namesBackup = hint?.includes(`autopilot restore ${service.name} `) === true
+  const suggested = commandLinesIn(hint).flatMap(({commands}) => commands)
+  const namesBackup = suggested.some(
+    ([, topic, command, name]) => topic === 'autopilot' && command === 'restore' && name === service.name,
+  )
   return failure(
     'rollback-failed',
     `${service.name} does not work after its update (${problem}), and the rollback failed: ${message}`,
-    {hint: namesBackup ? hint : [hint, restoreHint(service)].filter(Boolean).join('. ')},
+    {hint: sentences(hint, !namesBackup && restoreHint(service))},
   )
 }
 
-function restoreHint({name}: ServiceSettings): string {
-  return `To restore the latest backup: homelab autopilot restore ${name} --in-place`
+function restoreHint({name}: ServiceSettings): Prose {
+  return prose`To restore the latest backup: ${homelab`autopilot restore ${name} --in-place`}`
 }

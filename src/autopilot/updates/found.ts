@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {AvailableUpdate} from '../core/settings/update.js'
 
 /** True for a regular update, and for a half-installed package whose installation needs to be finished. */
@@ -30,7 +31,7 @@ export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Fa
     {
       ...(isRefused && {
         hint: unread.some(({name}) => name.includes('://enterprise.proxmox.com/'))
-          ? 'This repository needs a subscription. To switch to the free repository: homelab proxmox node no-subscription'
+          ? prose`This repository needs a subscription. To switch to the free repository: ${homelab`proxmox node no-subscription`}`
           : 'Disable the repository, or correct its credentials',
       }),
     },

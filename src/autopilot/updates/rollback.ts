@@ -4,6 +4,7 @@ import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import type {Step} from '../core/state/state.js'
@@ -31,7 +32,7 @@ export interface RestoredData {
   /** ID of the backup from before the update. */
   readonly backup: string
   /** A summary of what was restored, and where the replaced data was moved. */
-  readonly summary: string
+  readonly summary: Prose
 }
 
 interface RollbackOptions extends RunOptions {
@@ -84,9 +85,9 @@ export abstract class CheckedChanges<
       if (rollback.isOk()) return ok(undefined)
       const backup = backups.find(to.wayBack.run, service)
       if (backup === undefined || signal.aborted) return err(rollback.error)
-      const hint = `To restore the backup from before the update: ${restoreCommand(service, backup)}`
+      const hint = prose`To restore the backup from before the update: ${restoreCommand(service, backup)}`
       if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true)
-        return err({...rollback.error, hint: [rollback.error.hint, hint].filter(Boolean).join('. ')})
+        return err({...rollback.error, hint: sentences(rollback.error.hint, hint)})
       const planned = await backups.planRestore(service, backup)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
       restore = {run: planned.value, backup: backup.id}
@@ -179,7 +180,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     return (await updater.rollbackPoints()).andThen(([newest]) =>
       newest === undefined
         ? fail('not-found', `${name} has no snapshot from before an update`, {
-            hint: `To restore a backup instead: homelab autopilot restore ${name} --in-place`,
+            hint: prose`To restore a backup instead: ${homelab`autopilot restore ${name} --in-place`}`,
           })
         : ok(newest),
     )
@@ -202,8 +203,10 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     return result.match(
       ({restored, time}): Notice => {
         const date = zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))
-        const restoreSummary = restored ? `\n${restored.summary}` : ''
-        return {event: 'rollback_executed', failure: {message: `rolled back to the state of ${date}${restoreSummary}`}}
+        return {
+          event: 'rollback_executed',
+          failure: {message: `rolled back to the state of ${date}`, ...(restored && {hint: restored.summary})},
+        }
       },
       (failed) => ({event: 'update_failed', failure: failed}),
     )

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
+import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isTrusted, shortBackupId} from '../backup/catalog/selection.js'
 import {BackupRuns} from '../backup/backup.js'
@@ -27,8 +28,8 @@ export function isBackedUpFirst(service: ServiceSettings): boolean {
 }
 
 /** Returns the command that restores the backup from before an update. */
-export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
-  return `homelab autopilot restore ${name} --in-place --backup ${shortBackupId(id)}`
+export function restoreCommand({name}: ServiceSettings, {id}: Backup): Advice {
+  return homelab`autopilot restore ${name} --in-place --backup ${shortBackupId(id)}`
 }
 
 /**
@@ -60,7 +61,7 @@ export class UpdateBackups {
     if (backup !== undefined && problems.length === 0) return ok(backup)
     const reason = problems.join('; ') || 'the new backup could not be verified'
     return fail('refused', `${name} was not updated, because its pre-update backup may be incomplete: ${reason}`, {
-      hint: 'For the next steps: homelab autopilot status. To update without a backup, set update.backup to false',
+      hint: prose`For the next steps: ${homelab`autopilot status`}. To update without a backup, set update.backup to false`,
     })
   }
 

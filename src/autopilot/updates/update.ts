@@ -21,6 +21,7 @@ import type {Step} from '../core/state/state.js'
 import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure} from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
 import {counted} from '../../domain/text/lines.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {findUpdates, forgetSightings} from './min-age.js'
@@ -48,7 +49,7 @@ export interface UpdateResult {
   readonly backupRun?: string
   /** The updates that were postponed, because they have not reached the minimum age (`min_age`). */
   readonly waiting?: readonly AvailableUpdate[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** The progress of an update, recorded before each phase so that another process can resume the run. */
@@ -56,7 +57,7 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
   readonly phase: 'apply' | 'validate' | RollbackProgress['phase']
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /**
    * True if only the versions listed in `updates` may be installed, because newer ones have not reached the minimum age
    * (`min_age`).
@@ -132,7 +133,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
       if (!state.putUpdates(name, known)) return
-      const step = nextStep('To install', 'autopilot', 'update', name)
+      const step = nextStep('To install', homelab`autopilot update ${name}`)
       const body = texts.join('\n')
       this.autopilot
         .part(Outbox)
@@ -170,7 +171,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       ({updates, warnings = []}): Notice | undefined =>
         updates.length === 0
           ? undefined
-          : {event: 'update_success', text: [updatesText(updates), ...warnings].join('\n')},
+          : {event: 'update_success', text: joinProse([updatesText(updates), ...warnings], '\n')},
       (failed) => ({
         event: failed.kind === 'rolled-back' ? 'rollback_executed' : 'update_failed',
         failure: failed,
@@ -325,7 +326,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const problem = await this.problemOf(name, updater)
     if (problem !== undefined) {
       return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
-        hint: `Repair the service first. To check it: homelab autopilot check ${name}`,
+        hint: prose`Repair the service first. To check it: ${homelab`autopilot check ${name}`}`,
         details: {reason: 'unhealthy'},
       })
     }
@@ -337,7 +338,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
     // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
     // which updates were skipped.
-    const warnings = skippedUpdateWarnings(
+    const warnings: Prose[] = skippedUpdateWarnings(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
@@ -379,7 +380,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     // Skipping counts as a success, so it would resolve the alert about an earlier update that failed.
     if (this.autopilot.state.messages.isOpen('update', name)) {
       return fail('refused', `${name} is not running, so its failed update cannot be repeated`, {
-        hint: `To start it: homelab autopilot start ${name}`,
+        hint: prose`To start it: ${homelab`autopilot start ${name}`}`,
       })
     }
 

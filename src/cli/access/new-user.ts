@@ -1,7 +1,7 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 
 import type {Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Prompt} from '../terminal/prompt.js'
 
 /**
@@ -11,11 +11,11 @@ import type {Prompt} from '../terminal/prompt.js'
 export function askPasswordFor(
   id: string,
   prompt: Prompt,
-  note: (text: string) => void,
+  note: (text: Prose) => void,
 ): ResultAsync<{readonly password?: string}, Failure> {
   if (!id.endsWith('@pve')) return okAsync({})
   if (prompt.possible)
     return prompt.newSecret(`Password for ${id}:`, '--password-file').map((password) => ({password: password.reveal()}))
-  note(`${id} cannot log in without a password; to set one: homelab proxmox user password ${shellWord(id)}`)
+  note(prose`${id} cannot log in without a password; to set one: ${homelab`proxmox user password ${id}`}`)
   return okAsync({})
 }

@@ -1,6 +1,7 @@
 import {splitCommand} from '../../domain/text/split-command.js'
 import {parseCommandLine, unknownFlag, type CommandLine} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {BaseCommand} from '../base-command.js'
 import {withNewGuests} from '../new-guest-settings.js'
 import {granteeOf} from './grantee.js'
@@ -12,7 +13,7 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
     const line =
       parseCommandLine(splitCommand(typed) ?? [], this.config.commands) ??
       this.fail('usage', `unknown command "${typed}"`, {
-        hint: `put each command in quotes, e.g. ${this.config.bin} auth role "vm create" "backup run"`,
+        hint: prose`put each command in quotes, e.g. ${homelab`auth role ${['vm create', 'backup run']}`}`,
       })
     await this.rejectUnknownFlag(line)
     const {environment, runtime} = this
@@ -31,7 +32,7 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
     })
     if (unknown === undefined) return
     this.fail('usage', `unknown flag ${unknown} for "${command}"`, {
-      hint: `To list its flags: ${this.config.bin} ${command} --help`,
+      hint: prose`To list its flags: ${homelab`${command.split(' ')} --help`}`,
     })
   }
 

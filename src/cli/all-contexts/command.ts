@@ -2,6 +2,7 @@ import type {Result} from 'neverthrow'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import type {Failure, failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from '../terminal/interruption.js'
@@ -12,7 +13,7 @@ import type {SilenceWatch} from './silence.js'
 export interface ContextPart {
   readonly context: ContextSettings
   readonly watch: SilenceWatch
-  warn(text: string): Promise<void>
+  warn(text: Prose): Promise<void>
 }
 
 /** The members of `BaseCommand` that this folder uses. Importing the class would create a cycle. */
@@ -26,7 +27,7 @@ export interface Command {
   unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
   fail(failed: Failure): never
   fail(...what: Parameters<typeof failure>): never
-  note(text: string): void
-  warning(text: string): Promise<void>
+  note(text: Prose): void
+  warning(text: Prose): Promise<void>
   printError(failed: Failure): Promise<void>
 }

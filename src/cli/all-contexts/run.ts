@@ -4,6 +4,7 @@ import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {CommandError} from '../command-error.js'
 import type {RenderOptions} from '../output/render.js'
@@ -52,10 +53,10 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
 async function savedContexts(command: Command, environment: AppEnvironment): Promise<ContextSettings[]> {
   const {contexts, unapproved} = await command.unwrap(loadConfiguration(environment))
   if (unapproved !== undefined)
-    command.note(`ignoring contexts in ${unapproved.file}; to approve the file: homelab config trust`)
+    command.note(prose`ignoring contexts in ${unapproved.file}; to approve the file: ${homelab`config trust`}`)
   if (Object.keys(contexts).length === 0) {
     command.fail('config-invalid', '--all-contexts needs a saved context', {
-      hint: 'to log in: homelab auth login https://HOST:8006',
+      hint: prose`to log in: ${homelab`auth login https://HOST:8006`}`,
     })
   }
 
@@ -87,8 +88,8 @@ async function runIn(
   const command = copy()
   const ping = async () => (await command.pve()).repository(AccessRepository).version()
   const watch = new SilenceWatch(parent.runtime, ping)
-  const warn = async (text: string) => {
-    if (!command.signal.aborted) await parent.warning(`${context.name}: ${text}`)
+  const warn = async (text: Prose) => {
+    if (!command.signal.aborted) await parent.warning(prose`${context.name}: ${text}`)
   }
   const work = async () => {
     const output = await command.runAsPart({context, warn, watch})
@@ -97,7 +98,9 @@ async function runIn(
     return ok(output)
   }
   const silence = watch.silent.then(() =>
-    fail('unreachable', `no answer for ${SILENCE_SECONDS} seconds`, {hint: 'to find the cause: homelab doctor'}),
+    fail('unreachable', `no answer for ${SILENCE_SECONDS} seconds`, {
+      hint: prose`to find the cause: ${homelab`doctor`}`,
+    }),
   )
 
   const stop = () => command.interruption.stop('interrupted')

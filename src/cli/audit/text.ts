@@ -9,6 +9,7 @@ import type {View} from '../output/format.js'
 import {asList, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
 import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
+import {joinProse, mapText} from '../../domain/text/advice.js'
 
 interface GuestRow extends Omit<GuestAudit, 'lastTest' | 'newest'> {
   readonly newest?: WithCreatedAt<GuestAudit['newest']>
@@ -62,7 +63,15 @@ export function auditView(report: AuditReport): View<GuestRow> {
   if (skipped.length > 0) blocks.push(['Not checked:', ...skipped.map(({check, reason}) => `  ${check}: ${reason}`)])
   if (findings.length > 0) blocks.push(['If a finding is intended, silence it with --ignore CODE[:GUEST].'])
   // Each line is cleaned separately, so that a line break from the server cannot start a fake fix.
-  const footer = blocks.map((lines) => lines.map((line) => printable(line)).join('\n')).join('\n\n')
+  const footer = joinProse(
+    blocks.map((lines) =>
+      joinProse(
+        lines.map((line) => mapText(line, printable)),
+        '\n',
+      ),
+    ),
+    '\n\n',
+  )
   return {rows: guests, columns: COLUMNS, headline: headlineOf(report), footer, paint: paintFindings}
 }
 

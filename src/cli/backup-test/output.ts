@@ -7,13 +7,14 @@ import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {asTime} from '../output/human.js'
 import {withCreatedAt} from '../../domain/time/output.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {TestPreview} from '../../services/backup-test/backup-test.js'
-import type {Hints} from '../output/hints.js'
+import {singleLine} from '../output/wrap.js'
 
 type Outcome = BackupTest | TestPreview
 
 /** Describes a planned test, or why it cannot run. */
-export function previewText(preview: TestPreview): string {
+export function previewText(preview: TestPreview): Prose {
   const label = guestLabel(preview)
   if ('result' in preview) return indented([`${label}: ${preview.result}: ${preview.reason}`, preview.hint])
   const {backup, memoryBytes, node, restore, storages} = preview
@@ -26,15 +27,15 @@ export function previewText(preview: TestPreview): string {
 }
 
 /** Describes each test, and counts the results in the last line. */
-export function testsText(tests: readonly BackupTest[], hints: Hints): string {
+export function testsText(tests: readonly BackupTest[]): Prose {
   const others = (['failed', 'unconfirmed', 'skipped'] as const)
     .filter((result) => count(tests, result) > 0)
     .map((result) => `${count(tests, result)} ${result}`)
   const summary = [`${count(tests, 'booted')} of ${counted(tests.length, 'guest')} booted`, ...others].join(', ')
-  return [...tests.map((test) => testText(test, hints)), summary].join('\n')
+  return joinProse([...tests.map(testText), summary], '\n')
 }
 
-function testText(test: BackupTest, hints: Hints): string {
+function testText(test: BackupTest): Prose {
   const {backup, bootSeconds, keptAs, leftOut, removed, restore, restoreSeconds} = test
   const times = [
     backup && `backup of ${asTime(backup.time)}`,
@@ -49,14 +50,17 @@ function testText(test: BackupTest, hints: Hints): string {
     removed.length > 0 && `tested without: ${removed.join(', ')}`,
     ...test.warnings,
     keptAs !== undefined &&
-      hints.inText(`kept as ${keptAs}. To delete it: homelab proxmox ${topicOf(test.type)} delete ${keptAs} --force`),
-    test.hint && hints.inText(test.hint),
+      prose`kept as ${keptAs}. To delete it: ${homelab`proxmox ${topicOf(test.type)} delete ${keptAs} --force`}`,
+    test.hint,
   ])
 }
 
 /** Text from a guest must not be able to start a line of its own, which could pose as a result. */
-function indented(lines: readonly (false | string | undefined)[]): string {
-  return lines.flatMap((line) => (line ? oneLine(line) : [])).join('\n  ')
+function indented(lines: readonly (Prose | false | undefined)[]): Prose {
+  return joinProse(
+    lines.flatMap((line) => (line ? singleLine(line) : [])),
+    '\n  ',
+  )
 }
 
 /** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */

@@ -90,5 +90,5 @@ function judge(test: BackupTest | undefined, audit: GuestAudit | undefined): [Ro
     return ['data left out', test?.result === 'booted' ? `booted, but ${missing}` : missing]
   }
 
-  return test === undefined ? ['not tested', ''] : [test.result, [test.reason, ...test.warnings].join('; ')]
+  return test === undefined ? ['not tested', ''] : [test.result, [test.reason, ...test.warnings.map(String)].join('; ')]
 }

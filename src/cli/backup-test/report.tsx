@@ -150,11 +150,11 @@ function Card({id, row, test}: TestProps & {readonly id: string; readonly row: R
           </span>
         </div>
         <p class="reason">{printableLines(reason)}</p>
-        {hint !== undefined && <p class="hint">{printableLines(hint)}</p>}
+        {hint !== undefined && <p class="hint">{printableLines(String(hint))}</p>}
         <Measurements test={test} />
         <dl class="notes">
           {restore === 'live' && <Note label="Live restore" lines={['Only part of the backup was read.']} />}
-          <Note label="Warnings" lines={test.warnings} />
+          <Note label="Warnings" lines={test.warnings.map(String)} />
           <Note label="Not in the backup" lines={test.leftOut} />
           <Note label="Removed for the test" lines={test.removed} />
           {keptAs !== undefined && <Note label="Kept as" lines={[`${guestNoun(type)} ${keptAs}`]} />}

@@ -1,4 +1,5 @@
 import {Args} from '@oclif/core'
+import type {Prose} from '../../domain/text/advice.js'
 import {BaseCommand} from '../base-command.js'
 import {textFlag} from '../flags.js'
 import {asBytes, asTime} from '../output/human.js'
@@ -51,7 +52,7 @@ export abstract class BackupCommand<R extends object = object> extends BaseComma
 
   protected async backup(text: string, node?: string): Promise<Backup> {
     const inventory = await this.use(BackupInventoryService)
-    const onSkipped = this.onlyReads ? (warning: string) => this.warning(warning) : undefined
+    const onSkipped = this.onlyReads ? (warning: Prose) => this.warning(warning) : undefined
     return this.unwrap(inventory.find(text, defined({node, onSkipped})))
   }
 }

@@ -5,6 +5,7 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {COMPLETION_SCRIPTS, SHELLS, type Shell} from './scripts.js'
 
@@ -35,7 +36,7 @@ export function installCompletion(
   const {dataDir, env, home} = environment
   if (shell === 'powershell')
     return fail('usage', 'the PowerShell profile has to be edited by hand', {
-      hint: 'add this line to $PROFILE: homelab completion powershell | Out-String | Invoke-Expression',
+      hint: prose`add this line to $PROFILE: ${homelab`completion powershell | Out-String | Invoke-Expression`}`,
     })
   const file = {
     bash: path.join(dataDir, 'completion.bash'),

@@ -16,6 +16,7 @@ import {
 } from '../../config/contexts.js'
 import {deploymentsUsing} from '../../config/deployments.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
+import {homelab, joinProse, mapText, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {proxyOf} from '../../proxmox/settings.js'
 import {AccessService} from '../../services/access/tokens.js'
@@ -122,10 +123,10 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     const {contexts = {}} = (await this.configuration()).unwrapOr(undefined) ?? {}
     for (const {file, name, project} of Object.values(contexts).filter((context) => isOutdated(context, server))) {
       const remedy = project
-        ? `change it in ${file}, then run: homelab config trust`
-        : `run: homelab auth login ${server.endpoint} --name ${shellWord(name)}`
+        ? prose`change it in ${file}, then run: ${homelab`config trust`}`
+        : prose`run: ${homelab`auth login ${server.endpoint} --name ${name}`}`
       await this.warning(
-        `context ${name} has another fingerprint for this address. If it is the same server, ${remedy}`,
+        prose`context ${name} has another fingerprint for this address. If it is the same server, ${remedy}`,
       )
     }
   }
@@ -133,9 +134,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   /** A deployed autopilot has its own copy of the fingerprint, and cannot reach the cluster with the old one. */
   async #adviseDeployments(renewed: readonly string[]): Promise<void> {
     for (const {context, file, name} of deploymentsUsing(this.environment, renewed).unwrapOr([])) {
-      const flags = `--file ${shellWord(file)}${context === undefined ? '' : ` -c ${shellWord(context)}`}`
+      const contextFlag = context === undefined ? [] : ['-c', context]
       await this.warning(
-        `the autopilot in the container ${name} still has the old fingerprint. To renew it: homelab autopilot deploy ${flags}`,
+        prose`the autopilot in the container ${name} still has the old fingerprint. To renew it: ${homelab`autopilot deploy --file ${file} ${contextFlag}`}`,
       )
     }
   }
@@ -252,18 +253,18 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     })
   }
 
-  protected sentence(loggedIn: LoggedIn): string {
+  protected sentence(loggedIn: LoggedIn): Prose {
     const who = loggedIn.tokenId === undefined ? `user ${loggedIn.user ?? ''}` : `token ${loggedIn.tokenId}`
     const secret = loggedIn.secretFile === undefined ? '' : `; secret stored in ${loggedIn.secretFile}`
     const expiry =
       loggedIn.tokenExpiresAt === undefined ? '' : `\nthe token expires on ${loggedIn.tokenExpiresAt.slice(0, 10)}`
     const use = loggedIn.current
       ? ''
-      : `\nto use it: -c ${loggedIn.context}, or: homelab context use ${loggedIn.context}`
+      : prose`\nto use it: -c ${loggedIn.context}, or: ${homelab`context use ${loggedIn.context}`}`
     const outcome = loggedIn.loginKept
       ? 'keeps its login; for another one, add --name NAME'
       : `saved in ${loggedIn.file}`
-    return `logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} ${outcome}${use}`
+    return prose`logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} ${outcome}${use}`
   }
 
   #checkFlags(flags: LoginCommandFlags): void {
@@ -310,7 +311,13 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
         proxy: proxyOf(this.runtime.env),
         prompt: this.prompt,
         signal: this.signal,
-        show: (lines) => this.introduceQuestion(lines.map((line) => printable(line)).join('\n')),
+        show: (lines) =>
+          this.introduceQuestion(
+            joinProse(
+              lines.map((line) => mapText(line, printable)),
+              '\n',
+            ),
+          ),
       }),
     )
   }
@@ -346,7 +353,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Prints what the user needs to answer the next question, even with `--quiet`. */
-  private introduceQuestion(text: string): void {
+  private introduceQuestion(text: Prose): void {
     const {stderr} = this.runtime
     stderr.write(`${wrapProse(text, terminalWidth(stderr))}\n`)
   }
@@ -397,9 +404,9 @@ function withTokenHint(failed: Failure, id: string): Failure {
   return UNKNOWN_OUTCOME_KINDS.has(failed.kind) ? {...failed, hint: leftToken(id)} : failed
 }
 
-function leftToken(id: string): string {
+function leftToken(id: string): Prose {
   const [user = '', name = ''] = id.split('!')
-  return `The API token ${id} may have been created, but its secret is lost. To remove it: homelab proxmox token delete ${shellWord(id)}, or on a node: pveum user token remove ${shellWord(user)} ${shellWord(name)}`
+  return prose`The API token ${id} may have been created, but its secret is lost. To remove it: ${homelab`proxmox token delete ${id}`}, or on a node: ${runOn('node')`pveum user token remove ${user} ${name}`}`
 }
 
 /** A typed password is not stored. */

@@ -9,6 +9,7 @@ import {splitCommand} from '../../domain/text/split-command.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import type {FlagValues} from '../list-command.js'
 import type {Secret} from '../../domain/text/secret.js'
+import {prose, runOn} from '../../domain/text/advice.js'
 import type {Prompt} from '../terminal/prompt.js'
 import type {Runtime} from '../process/runtime.js'
 import {textFlag} from '../flags.js'
@@ -153,6 +154,6 @@ async function firstLineOf(runtime: Runtime): Promise<Result<Secret, Failure>> {
   return firstLine(Buffer.concat(chunks), 'stdin').mapErr((failed) => ({
     ...failed,
     kind: 'usage',
-    hint: 'example: pass show pve/homelab | homelab auth login … --secret-stdin',
+    hint: prose`example: ${runOn('this-computer')`pass show pve/homelab | homelab auth login URL --secret-stdin`}`,
   }))
 }

@@ -4,6 +4,7 @@ import type {ContextSettings, Login, TrustSetting} from '../../config/configurat
 import type {NewLogin} from '../../config/contexts.js'
 import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {ProxySettings} from '../../proxmox/settings.js'
 import type {Prompt} from '../terminal/prompt.js'
@@ -24,7 +25,7 @@ interface TrustRequest extends KnownContexts {
   readonly prompt: Prompt
   readonly signal: AbortSignal
   /** Shows the certificate to the user, who decides whether to trust it. */
-  show(lines: readonly string[]): void
+  show(lines: readonly Prose[]): void
 }
 
 /** The normalized address, or a usage failure. */
@@ -76,7 +77,7 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
       return request.prompt
         .confirm(
           'Trust this certificate?',
-          `--fingerprint ${shown}, after you have compared it on the node: ${FINGERPRINT_COMMAND}`,
+          prose`--fingerprint ${shown}, after you have compared it on the node: ${FINGERPRINT_COMMAND}`,
         )
         .andThen((yes): ResultAsync<TrustSetting, Failure> =>
           yes
@@ -87,7 +88,7 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
   )
 }
 
-function certificateLines(certificate: ServerCertificate): string[] {
+function certificateLines(certificate: ServerCertificate): Prose[] {
   const mayHaveOwnCa =
     certificate.issuer !== certificate.subject && !certificate.issuer.includes('PVE Cluster Manager CA')
   return [
@@ -96,14 +97,14 @@ function certificateLines(certificate: ServerCertificate): string[] {
     `  subject              ${certificate.subject}`,
     `  issuer               ${certificate.issuer}`,
     `  valid                ${certificate.validFrom} to ${certificate.validTo}`,
-    `To compare the fingerprint, run on the node: ${FINGERPRINT_COMMAND}`,
+    prose`To compare the fingerprint, run on the node: ${FINGERPRINT_COMMAND}`,
     ...(mayHaveOwnCa ? ['If your own CA signed it, use --ca-file FILE, which also trusts its renewals.'] : []),
   ]
 }
 
 function mismatch(url: string, expected: string, actual: string): Failure {
   return failure('certificate-changed', `the certificate of ${url} does not match --fingerprint; nothing was sent`, {
-    hint: `expected ${expected}, got ${actual}; to compare it, run on the node: ${FINGERPRINT_COMMAND}`,
+    hint: prose`expected ${expected}, got ${actual}; to compare it, run on the node: ${FINGERPRINT_COMMAND}`,
     details: {endpoint: url, expected, actual},
   })
 }

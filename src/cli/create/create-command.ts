@@ -1,7 +1,6 @@
 import {ok} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {nameOf, guestNoun, topicOf} from '../../domain/guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {accessTo} from '../../services/create/access.js'
 import {singleGuests} from '../../services/create/batch.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
@@ -22,6 +21,7 @@ import type {CreationFlags} from './guest-options.js'
 import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 import {keyWithUserData} from '../../domain/create/access-defaults.js'
 import type {Failure} from '../../domain/failure.js'
+import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import {nodeShellOf} from '../node/node-shell.js'
 
 const NO_ADDRESS =
@@ -180,7 +180,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const allowDuplicate = flags['allow-duplicate']
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (firstRequest?.name ?? '')
     const pve = await this.pve()
-    let nextCommand: string | undefined
+    let nextCommand: Advice | undefined
     const withAddress = (plan: NewOrExistingPlan) => ({
       ...plan,
       apply: (options: ApplyOptions) =>
@@ -189,9 +189,9 @@ export abstract class GuestCreateCommand extends BaseCommand {
           const hasRootKey = 'parameters' in plan.preview && 'ssh-public-keys' in plan.preview.parameters
           const {address, needsAgent, next} = await accessTo(pve, guest, firstRequest?.waitFor ?? [], hasRootKey)
           if (guest.changed && needsAgent === true) options.onWarning?.(`${nameOf(guest)} ${NO_ADDRESS}`)
-          const target = allowDuplicate ? guest.vmid : shellWord(nameOf(guest))
+          const target = allowDuplicate ? guest.vmid : nameOf(guest)
           if (guest.changed && next !== undefined)
-            nextCommand ??= `homelab proxmox ${topicOf(guest.type)} ${next} ${target}`
+            nextCommand ??= homelab`proxmox ${topicOf(guest.type)} ${next} ${target}`
           return {...guest, ...defined({address})}
         }),
     })
@@ -203,7 +203,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     })
     if (nextCommand === undefined || several) return result
     await this.printNow(result)
-    this.note(`next: ${nextCommand}`)
+    this.note(prose`next: ${nextCommand}`)
     return result
   }
 
@@ -212,7 +212,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const prefix = several ? `${nameOf(preview)}: ` : ''
     const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
     if (reason !== undefined) this.detail(prefix + reason)
-    for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prefix + line)
+    for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prose`${prefix}${line}`)
   }
 
   /** Plans to complete or start guests that already exist, if necessary. */

@@ -17,6 +17,7 @@ import type {Answers, Choice, Question} from '../terminal/questions.js'
 import {hardwareQuestions} from './hardware-questions.js'
 import type {WizardContext} from './wizard-context.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The default of typed answers. Like `DEFAULT_CHOICE`, it adds no flag. */
 const DEFAULT = 'default'
@@ -154,7 +155,11 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
         return [
           {value: 'create', text: 'Create'},
           ...(settings.file === undefined || saved.length === 0 ? [] : [save]),
-          {value: 'cancel', text: 'Cancel', details: `later: homelab proxmox ${topicOf(type)} create --help`},
+          {
+            value: 'cancel',
+            text: 'Cancel',
+            details: `later: ${String(homelab`proxmox ${topicOf(type)} create --help`)}`,
+          },
         ]
       },
     },
@@ -208,7 +213,7 @@ function sourceQuestions(wizard: WizardContext): readonly Question[] {
       ask: 'Which ISO image?',
       when: isFrom('iso'),
       choices: (answers) => fileChoices(wizard, answers),
-      none: () => 'no ISO images: homelab proxmox iso download --help',
+      none: () => prose`no ISO images: ${homelab`proxmox iso download --help`}`,
     },
     {key: '--empty', follows: (answers) => (isFrom('empty')(answers) ? ['yes'] : [])},
     {

@@ -35,7 +35,7 @@ export abstract class DeviceChangeCommand<Argv = Record<string, string>, Flags =
     return runChange(this, plan, flags as ChangeFlags, {
       progress: `${action} ${key}`,
       planned: plannedText,
-      done: (change) => this.hints.inText(changedText(change)),
+      done: changedText,
       ...(question !== undefined && {question}),
     })
   }

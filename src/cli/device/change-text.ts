@@ -2,6 +2,7 @@ import type {DiskLine} from '../../domain/device/disks.js'
 import type {NicLine} from '../../domain/device/nics.js'
 import {topicOf, guestLabel} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {DeviceAction, DeviceChange, DeviceFacts, DevicePreview} from '../../services/device/change.js'
 
 const PAST: Readonly<Record<DeviceAction, (key: string, guest: string) => string>> = {
@@ -17,13 +18,13 @@ const PAST: Readonly<Record<DeviceAction, (key: string, guest: string) => string
 }
 
 /** Describes the change of a disk or NIC. */
-export function changedText(change: DeviceChange): string {
+export function changedText(change: DeviceChange): Prose {
   const {action, key} = change
   const label = guestLabel(change)
   if (change.upid !== undefined && change.task === undefined) return change.upid
   if (!change.changed) return `${key} of ${label}: no changes${facts(change)}${restart(change)}`
   const warned = change.task?.outcome === 'warnings' ? `, with warnings (${change.task.exitStatus})` : ''
-  return [`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)].join('\n')
+  return joinProse([`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)], '\n')
 }
 
 export function plannedText(preview: DevicePreview): string {
@@ -81,12 +82,14 @@ function restart({restartNeeded}: DeviceFacts): string {
 }
 
 /** Notes about the change, and what to do next. */
-function remarks(change: DeviceChange): string[] {
+function remarks(change: DeviceChange): Prose[] {
   const {action, destroyed, keptAs, restartNeeded, type, volume} = change
-  const command = `homelab proxmox ${topicOf(type)}`
+  const topic = topicOf(type)
   const name = change.name ?? change.vmid
   return [
-    ...(restartNeeded === true ? [`it takes effect after a restart: ${command} reboot ${name}`] : []),
+    ...(restartNeeded === true
+      ? [prose`it takes effect after a restart: ${homelab`proxmox ${topic} reboot ${name}`}`]
+      : []),
     ...(action === 'resize' && type === 'qemu'
       ? ['grow the partition and the file system inside the VM too (growpart, resize2fs, xfs_growfs)']
       : []),
@@ -95,7 +98,7 @@ function remarks(change: DeviceChange): string[] {
       : [
           action === 'remove'
             ? `its volume is still in use and kept as ${keptAs}`
-            : `the ${action === 'move' ? 'old ' : ''}volume is kept as ${keptAs}; to remove it: ${command} disk remove ${name} ${keptAs}`,
+            : prose`the ${action === 'move' ? 'old ' : ''}volume is kept as ${keptAs}; to remove it: ${homelab`proxmox ${topic} disk remove ${name} ${keptAs}`}`,
         ]),
     ...(destroyed === false && keptAs === undefined && volume !== undefined
       ? [`${volume} itself was not changed`]

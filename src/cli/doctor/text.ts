@@ -1,13 +1,14 @@
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {SEVERITIES} from '../../domain/finding.js'
 import {counted, oneLine, shortList} from '../../domain/text/lines.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {findingLines} from '../output/findings.js'
-import type {Hints} from '../output/hints.js'
+import {singleLine} from '../output/wrap.js'
 
 const MAX_NAMES = 3
 
 /** Prints each problem with its evidence, followed by the command that fixes it. */
-export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number, hints: Hints): string {
+export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number): Prose {
   if (findings.length === 0) return 'no problems found'
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
@@ -16,25 +17,26 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
     counts.set(check, count)
     if (count > maxPerCheck) return []
     // One command can fix several problems, so it is printed only once.
-    const isNew = fix !== undefined && !fixes.has(fix)
-    if (isNew) fixes.add(fix)
-    return findingLines({
+    const isNew = fix !== undefined && !fixes.has(String(fix))
+    if (isNew) fixes.add(String(fix))
+    const lines = findingLines({
       severity,
       code,
       message: oneLine(`${shortened(subject)}: ${message}`),
-      advice: oneLine(evidence ?? ''),
-      fix: isNew ? hints.inText(fix) : undefined,
-    }).join('\n')
+      advice: singleLine(evidence ?? ''),
+      fix: isNew ? fix : undefined,
+    })
+    return joinProse(lines, '\n')
   })
   const hidden = [...counts].flatMap(([check, count]) =>
-    count > maxPerCheck ? [hints.inText(`${count - maxPerCheck} more: homelab doctor --check ${check}`)] : [],
+    count > maxPerCheck ? [prose`${count - maxPerCheck} more: ${homelab`doctor --check ${check}`}`] : [],
   )
   const summary = SEVERITIES.flatMap((severity) => {
     const count = findings.filter((finding) => finding.severity === severity).length
     return count === 0 ? [] : [counted(count, severity)]
   })
   const incomplete = findings.some(({unchecked}) => unchecked) ? '; not everything could be checked' : ''
-  return [...blocks, ...hidden, summary.join(', ') + incomplete].join('\n\n')
+  return joinProse([...blocks, ...hidden, summary.join(', ') + incomplete], '\n\n')
 }
 
 /** Combines findings without a fix that have the same text, e.g. checks that lack a privilege. */

@@ -13,6 +13,7 @@ import {
 } from '../../domain/entry/kind.js'
 import {itemKey} from '../../domain/resource/firewall/items.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
@@ -201,8 +202,8 @@ abstract class EntryChangeCommand extends UndoableCommand {
       return {...done, ...applied}
     }
 
-    const where = node === '' ? '' : ` --node ${node}`
-    this.note(`not in effect yet; to apply it: homelab proxmox ${pending} apply${where}`)
+    const apply = node === '' ? homelab`proxmox ${pending} apply` : homelab`proxmox network apply --node ${node}`
+    this.note(prose`not in effect yet; to apply it: ${apply}`)
     return done
   }
 }
@@ -339,7 +340,7 @@ export function deleteOf(kind: EntryKind) {
     }
 
     /** Ends the command if firewall rules use the entry. Returns warnings. */
-    protected async checkUnused({flags, id, place}: EntryTarget): Promise<string[]> {
+    protected async checkUnused({flags, id, place}: EntryTarget): Promise<Prose[]> {
       if (kind.itemType === undefined) return []
       const {FirewallDeletionService} = await import('../../services/resource/firewall/deletion.js')
       const deletion = await this.use(FirewallDeletionService)

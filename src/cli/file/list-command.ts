@@ -1,4 +1,5 @@
 import {ok} from 'neverthrow'
+import {listingWarning} from '../../domain/cluster/stalled.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {FILE_KINDS, type FileContent, type VolumeFile} from '../../domain/file/file.js'
 import type {placeFlags} from './flags.js'
@@ -29,7 +30,7 @@ export abstract class FileListCommand extends ListCommand<VolumeFile, FlagValues
     const service = await this.use(VolumeFileService)
     const {files, unread, unseen} = await this.unwrap(service.list(this.content, {node, storage}))
     for (const place of unseen) await this.warning(leftOut(place))
-    for (const {message} of unread) await this.warning(message)
+    for (const cause of unread) await this.warning(listingWarning(cause))
     if (unread.length > 0) this.endWith(EXIT_CODES.partial)
     return ok([...files])
   }

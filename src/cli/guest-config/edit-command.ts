@@ -8,6 +8,7 @@ import {
   readConfigValue,
   type ConfigValues,
 } from '../../domain/guest-config/config.js'
+import {sentences} from '../../domain/text/advice.js'
 import {
   ConfigService,
   type ConfigChange,
@@ -52,7 +53,7 @@ If someone else changes the configuration while you edit, nothing is applied and
     if (changed.isErr()) return this.fail(kept(changed.error, edited))
     await edited.discard()
     for (const text of changed.value.warnings ?? []) await this.warning(text)
-    return this.present(changed.value, {text: changedSentence(changed.value, 'changed', this.hints)})
+    return this.present(changed.value, {text: changedSentence(changed.value, 'changed')})
   }
 
   async #confirm({preview: {changes}, reading}: ConfigPlan, edited: EditedText): Promise<void> {
@@ -100,6 +101,9 @@ function requestFor(
 
 /** Adds the path of the edited file to a failure, so that the user's changes are not lost. */
 function kept(failed: Failure, {file}: EditedText): Failure {
-  const hint = failed.hint === undefined ? '' : `${failed.hint}. `
-  return {...failed, hint: `${hint}Your edits are saved in ${file}`, details: {...failed.details, editedFile: file}}
+  return {
+    ...failed,
+    hint: sentences(failed.hint, `Your edits are saved in ${file}`),
+    details: {...failed.details, editedFile: file},
+  }
 }

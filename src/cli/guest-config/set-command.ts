@@ -104,7 +104,7 @@ export async function setConfig(
     plan: async (guest) => config.plan(guest, {...request, ssh: await nodeShellOf(command)}),
     planned: (preview, guest) => plannedSentence(guest, preview, 'configure'),
     question: () => confirmDiskDeletion(command, guests, request, flags),
-    done: (changed) => changedSentence(changed, 'configured', command.hints),
+    done: (changed) => changedSentence(changed, 'configured'),
   })
 }
 

@@ -2,6 +2,7 @@ import {Args, Flags, type Interfaces} from '@oclif/core'
 import {readTags, type TagEdit} from '../../domain/guest-config/tags.js'
 import {guestNoun, type Guest} from '../../domain/guest.js'
 import {checkSingleSelection} from '../../domain/guest/choose.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {ConfigChange, ConfigPreview} from '../../services/guest-config/config.js'
 import {tagUses, TagService, type TagUse} from '../../services/guest-config/tags.js'
 import {BaseCommand} from '../base-command.js'
@@ -82,8 +83,8 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
     return plannedSentence(guest, preview, this.verb)
   }
 
-  protected override sentence(changed: ConfigChange): string {
-    return changedSentence(changed, this.past, this.hints)
+  protected override sentence(changed: ConfigChange): Prose {
+    return changedSentence(changed, this.past)
   }
 
   #fromTo(words: readonly string[]): {readonly from: string; readonly to: string} {

@@ -18,6 +18,7 @@ import type {FlagValues} from '../list-command.js'
 import type {Results} from '../output/results.js'
 
 import type {Failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Typed} from '../ask-missing.js'
 import type {Question} from '../terminal/questions.js'
 import type {Plan} from '../../services/operation/plan.js'
@@ -214,12 +215,12 @@ export abstract class GuestActionCommand<
   }
 
   /** Describes the planned change of a guest. */
-  protected planned(guest: Guest, _preview: Preview, _flags: Flags): string {
+  protected planned(guest: Guest, _preview: Preview, _flags: Flags): Prose {
     return `would ${this.verb} ${guestLabel(guest)} on ${guest.node} (${guest.status})`
   }
 
   /** Describes what was done to a guest. */
-  protected sentence(changed: Change): string {
+  protected sentence(changed: Change): Prose {
     const label = `${guestLabel(changed)} on ${changed.node}`
     if (!changed.changed) return `${label} is already ${changed.status}`
     if (changed.upid !== undefined) return changed.upid

@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
+import {joinProse, type Prose} from '../../domain/text/advice.js'
 import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
@@ -78,8 +79,8 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     return (await this.use(DeleteService)).plan(guest, optionsFrom(flags), this.#jobs)
   }
 
-  protected override planned(guest: Guest, preview: DeletionPreview, flags: DeleteFlags): string {
-    return [super.planned(guest, preview, flags), ...deletedItems(preview, flags.purge)].join('\n')
+  protected override planned(guest: Guest, preview: DeletionPreview, flags: DeleteFlags): Prose {
+    return joinProse([super.planned(guest, preview, flags), ...deletedItems(preview, flags.purge)], '\n')
   }
 
   protected override async question(

@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 import {defined} from '../../domain/defined.js'
 import {startupGroups, type StartupDirection} from '../../domain/guest-config/startup-order.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 import {PowerService, type PowerPreview, type PowerVerb} from '../../services/guest/power.js'
 import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
 import {changeOf} from '../../services/lookup/guests.js'
@@ -102,15 +103,15 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
     return planned.map((plan) => waits.afterStart(plan, guest, flags['wait-for'] ?? []))
   }
 
-  protected override planned(guest: Guest, {changed, status}: PowerPreview): string {
+  protected override planned(guest: Guest, {changed, status}: PowerPreview): Prose {
     return changed
       ? `would ${verbInProse(this.verb)} ${guestLabel(guest)} on ${guest.node} (${status})`
       : this.sentence(changeOf(guest, status, false))
   }
 
-  protected override sentence(changed: StartedGuest): string {
+  protected override sentence(changed: StartedGuest): Prose {
     const met = metConditions(changed.conditions ?? [])
-    return `${super.sentence(changed)}${met === '' ? '' : `; ${met}`}`
+    return prose`${super.sentence(changed)}${met === '' ? '' : `; ${met}`}`
   }
 
   /** Groups guests by startup order, like a node does at boot and shutdown. Each group waits for the previous one and its delay. */

@@ -5,9 +5,10 @@ import type {AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {writing} from '../../config/state/state-file.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab} from '../../domain/text/advice.js'
 
 /** The first line identifies our files, so changing it makes the existing ones foreign. */
-const MARKER = '# Written by homelab proxmox ssh-config, which replaces this whole file.'
+const MARKER = `# Written by ${String(homelab`proxmox ssh-config`)}, which replaces this whole file.`
 
 /** The file of `ssh-config --to`. */
 export class SshConfigFile {

@@ -1,4 +1,5 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {nativeFlag} from '../flags.js'
 import {
@@ -36,11 +37,11 @@ export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActio
     await super.question(plain, flags)
   }
 
-  protected override sentence(changed: GuestChange): string {
+  protected override sentence(changed: GuestChange): Prose {
     return changed.changed ? super.sentence(changed) : `${guestLabel(changed)} is already a template`
   }
 
-  protected override planned(guest: Guest, {status}: TemplatePreview, flags: GuestActionFlags): string {
+  protected override planned(guest: Guest, {status}: TemplatePreview, flags: GuestActionFlags): Prose {
     return status === undefined ? super.planned(guest, {}, flags) : `${guestLabel(guest)} is already a template`
   }
 }

@@ -1,4 +1,5 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {sentences, type Prose} from '../../domain/text/advice.js'
 import {UnlockService, type UnlockChange, type UnlockPreview} from '../../services/guest/unlock.js'
 import {nativeFlag} from '../flags.js'
 import {
@@ -24,11 +25,11 @@ export abstract class GuestUnlockCommand extends GuestActionCommand<GuestActionF
     return (await this.use(UnlockService)).plan(guest)
   }
 
-  protected override planned(guest: Guest, {lock, meaning, refused}: UnlockPreview): string {
+  protected override planned(guest: Guest, {lock, meaning, refused}: UnlockPreview): Prose {
     if (lock === undefined) return `${guestLabel(guest)} is not locked`
     return refused === undefined
       ? `${guestLabel(guest)} is locked (${lock}): ${meaning}`
-      : `${refused.message}. ${refused.hint ?? ''}`
+      : sentences(refused.message, refused.hint)
   }
 
   protected override async question(

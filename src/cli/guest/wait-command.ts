@@ -1,6 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 
 import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {joinProse} from '../../domain/text/advice.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {WaitService, type WaitReport, type WaitRequest} from '../../services/guest/wait.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
@@ -62,7 +63,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
       signal: this.signal,
     })
     const lines = done.map((result) => (result.ok ? sentence(result.value) : failedText(this.hints.inFields(result))))
-    return showResults(this, done, guests.length, {text: lines.join('\n')})
+    return showResults(this, done, guests.length, {text: joinProse(lines, '\n')})
   }
 }
 

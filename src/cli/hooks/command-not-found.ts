@@ -1,8 +1,8 @@
 import {Errors, type Command, type Hook} from '@oclif/core'
 
 import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
-import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {splitLeadingContexts, typedContext} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
 import {Hints} from '../output/hints.js'
@@ -25,11 +25,11 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const known = tree.known(words)
   // This command takes no arguments, and reports that itself.
   if (tree.isCommand(known)) {
-    await config.runCommand(tree.inFull(known).replaceAll(' ', ':'), [...words.slice(known.length), ...rest])
+    await config.runCommand(tree.inFull(known).join(':'), [...words.slice(known.length), ...rest])
     throw new Errors.ExitError(2)
   }
 
-  const failed = unknownCommand(words, tree, config.bin)
+  const failed = unknownCommand(words, tree)
   await reportFailure(
     new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
@@ -41,24 +41,26 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 /** Removes `proxmox`. No other top-level word has the name of a topic below it, so one tree is enough for all commands. */
 const withoutProxmox = (id: string): string => id.replace(/^proxmox:/, '')
 
-function unknownCommand(words: readonly string[], tree: CommandTree, bin: string): Failure {
+function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
   if (/^(-c|--context)=?$/.test(words[0] ?? ''))
-    return failure('usage', '--context needs the name of a context', {hint: `To list them: ${bin} context list`})
+    return failure('usage', '--context needs the name of a context', {
+      hint: prose`To list them: ${homelab`context list`}`,
+    })
   if (words[0]?.startsWith('-') === true) {
     return failure('usage', `flag ${words[0]} before the command`, {
       hint: /^-v$/i.test(words[0])
-        ? `did you mean: ${bin} --version`
-        : `flags come after the command: ${bin} proxmox vm list ${words[0]} …`,
+        ? prose`did you mean: ${homelab`--version`}`
+        : prose`flags come after the command: ${homelab`proxmox vm list ${words[0]} ...`}`,
     })
   }
 
   const known = tree.known(words)
-  const meant = tree.meant(words).map((command) => `${bin} ${command}`)
+  const meant = tree.meant(words).map((command) => homelab`${command}`)
   return failure('usage', `unknown command "${words.slice(0, known.length + 1).join(' ')}"`, {
     hint:
       meant.length === 0
-        ? `${[bin, ...(known.length === 0 ? [] : [tree.inFull(known)])].join(' ')} --help lists the commands`
-        : `did you mean: ${meant.join(', or: ')}`,
+        ? prose`${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`} lists the commands`
+        : prose`did you mean: ${joinProse(meant, ', or: ')}`,
   })
 }
 
@@ -82,13 +84,13 @@ class CommandTree {
     return end === -1 ? words : words.slice(0, end)
   }
 
-  inFull(path: Path): string {
+  inFull(path: Path): Path {
     const [id = ''] = [...this.#commands].find(([id]) => `${id} `.startsWith(`${path.join(' ')} `)) ?? []
-    return [...(this.#commands.get(id)?.id.startsWith('proxmox:') === true ? ['proxmox'] : []), ...path].join(' ')
+    return [...(this.#commands.get(id)?.id.startsWith('proxmox:') === true ? ['proxmox'] : []), ...path]
   }
 
   /** Suggested commands with placeholders. The typed arguments are only included for commands that change nothing. */
-  meant(words: Path): readonly string[] {
+  meant(words: Path): readonly Path[] {
     let topic: Path = []
     let noun = ''
     const given: string[] = []
@@ -134,7 +136,7 @@ class CommandTree {
   }
 
   /** Suggests commands for a topic without a verb: `nodes`, `vm backups db`, `snapshot db`. */
-  #withoutVerb(topic: Path, noun: string, given: readonly string[]): readonly string[] {
+  #withoutVerb(topic: Path, noun: string, given: readonly string[]): readonly Path[] {
     const isSingular = noun === topic.at(-1)
     const command =
       isSingular && given.length > 0 ? (this.#isVerb(given[0]) ? undefined : TOPIC_COMMANDS.get(noun)) : 'list'
@@ -205,20 +207,20 @@ class CommandTree {
     return new Set(ids.map((id) => id.slice(start.length).split(' ')[0] ?? ''))
   }
 
-  #line(text: string, given: readonly string[]): string {
+  #line(text: string, given: readonly string[]): Path {
     const path = pathOf(text)
     const command = this.#commands.get(path.join(' '))
     const isProxmox = command?.id.startsWith('proxmox:') === true
-    const full = isProxmox ? `proxmox ${text}` : text
+    const full = (isProxmox ? `proxmox ${text}` : text).split(' ')
     const args = Object.keys(command?.args ?? {}).map((name) => name.toUpperCase())
     if (!READ_ONLY_COMMANDS.has(path.at(-1) ?? ''))
-      return [full, ...(isProxmox && text === path.join(' ') ? args : [])].join(' ')
+      return [...full, ...(isProxmox && text === path.join(' ') ? args : [])]
     const list = [...path.slice(0, -1), 'list']
     if (path.at(-1) === 'show' && given.length === 0 && this.isCommand(list)) return this.#line(list.join(' '), given)
-    if (text !== path.join(' ')) return full.replace('NAME', () => shellWord(given[0] ?? 'NAME'))
+    if (text !== path.join(' ')) return full.map((word) => word.replace('NAME', () => given[0] ?? 'NAME'))
     if (args.length === 0) return full
-    if (given.length > 0) return `${full} ${shellLine(given)}`
-    return isProxmox && command?.strict !== false ? [full, ...args].join(' ') : full
+    if (given.length > 0) return [...full, ...given]
+    return isProxmox && command?.strict !== false ? [...full, ...args] : full
   }
 }
 

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {okAsync, ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {parseChecksum, parseOvaUrl, type Checksum} from '../../domain/file/image.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import type {RemoteOva} from '../../services/import/transfer.js'
 import type {Runtime} from '../process/runtime.js'
 import {uploadSource} from '../process/upload-source.js'
@@ -30,7 +31,7 @@ export function remoteOva(
     if (/^https?:\/\//i.test(source)) return okAsync(undefined).andThen(() => parseOvaUrl(source, checksum))
     if (/\.(?:img|qcow2|raw|vmdk)$/i.test(source)) {
       return failAsync('usage', `"${source}" is a single disk, not a VM`, {
-        hint: 'For a new VM: homelab proxmox vm create NAME --image VOLUME. For an existing one: homelab proxmox vm disk import NAME VOLUME',
+        hint: prose`For a new VM: ${homelab`proxmox vm create NAME --image VOLUME`}. For an existing one: ${homelab`proxmox vm disk import NAME VOLUME`}`,
         details: {field: 'source', value: source},
       })
     }
@@ -40,7 +41,7 @@ export function remoteOva(
     if (!isLocal) return okAsync(undefined).andThen(() => checkUnused(flags))
     if (!isOva) {
       return failAsync('usage', `cannot upload "${source}": it is not an .ova file`, {
-        hint: 'Pack an OVF folder first, with the descriptor as the first file: tar -cf vm.ova vm.ovf *.vmdk',
+        hint: prose`Pack an OVF folder first, with the descriptor as the first file: ${runOn('this-computer')`tar -cf vm.ova vm.ovf *.vmdk`}`,
         details: {field: 'source', value: source},
       })
     }

@@ -1,5 +1,6 @@
 import {guestLabel} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {ImportedVm, ImportPreview} from '../../services/import/import.js'
 import type {TransferPreview} from '../../services/import/transfer.js'
 import {placementLines} from '../create/created-text.js'
@@ -45,10 +46,12 @@ function table(rows: readonly object[]): string {
   return renderTable(rows, columns, {header: true})
 }
 
-export function importedText(vm: ImportedVm): string {
+export function importedText(vm: ImportedVm): Prose {
   const count = vm.disks.filter(({sourceVolume}) => sourceVolume !== undefined).length
   const done = `${guestLabel(vm)} on ${vm.node} imported with ${count} ${count === 1 ? 'disk' : 'disks'}`
-  return vm.status === 'running' ? `${done} and started` : `${done}; to start it: homelab proxmox vm start ${vm.vmid}`
+  return vm.status === 'running'
+    ? `${done} and started`
+    : prose`${done}; to start it: ${homelab`proxmox vm start ${vm.vmid}`}`
 }
 
 export function transferPlanText({action, node, volume}: TransferPreview): string {

@@ -1,6 +1,6 @@
 import {maintenanceCommand} from '../../domain/node/node.js'
 import {rootLine, sshLabel} from '../../domain/shell/ssh-command.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {prose, runOn} from '../../domain/text/advice.js'
 import {NodeSshService} from '../../services/node/ssh.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
@@ -35,7 +35,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
         .mapErr((failed) => ({
           ...failed,
           message: `cannot change the maintenance mode of ${node}: ${failed.message}`,
-          hint: `To do it on ${node}: ${shellLine(words)}`,
+          hint: prose`To do it on ${node}: ${runOn('node', node)`${words}`}`,
           details: {node, ...failed.details},
         }))
     return runChange(this, makePlan({preview: change, apply: send}), flags as ChangeFlags, {

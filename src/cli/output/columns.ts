@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {closest} from '../../domain/text/suggest.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 /** One column of a list, named after the JSON field it shows. */
 export interface Column<Row> {
@@ -11,7 +12,7 @@ export interface Column<Row> {
   /** Heading in tables; default: the last part of the key. */
   readonly header?: string
   /** Formats the value for tables; csv contains the raw value. */
-  readonly format?: (value: unknown, row: Row) => string
+  readonly format?: (value: unknown, row: Row) => Prose
   /** False if the column is only shown on request (`--columns`). */
   readonly default?: boolean
   readonly align?: 'left' | 'right'
@@ -24,7 +25,7 @@ export interface Column<Row> {
   readonly isId?: boolean
   /** A sentence, which is shortened last. */
   readonly isText?: boolean
-  /** A text that must be read completely: if the table is too wide, it is printed below it. */
+  /** A text that must be read completely: if the table is too wide, or the text suggests a command, it is printed below it. */
   readonly isFootnote?: boolean
 }
 

@@ -1,4 +1,5 @@
 import {fieldAt, type Column} from './columns.js'
+import {Advice} from '../../domain/text/advice.js'
 
 /** Rows as RFC 4180 CSV: raw values, CRLF line ends, quotes where needed. A missing value is an empty field, a list is joined by `;`. */
 export function renderCsv<Row>(
@@ -13,8 +14,12 @@ export function renderCsv<Row>(
 
 function csvText(value: unknown): string {
   if (value === undefined || value === null) return ''
-  if (Array.isArray(value) && value.every((item) => typeof item !== 'object')) return value.join(';')
-  return typeof value === 'object' ? JSON.stringify(value) : String(value)
+  if (Array.isArray(value) && value.every((item) => isScalar(item))) return value.join(';')
+  return isScalar(value) ? String(value) : JSON.stringify(value)
+}
+
+function isScalar(value: unknown): boolean {
+  return typeof value !== 'object' || value instanceof Advice
 }
 
 function quote(field: string): string {

@@ -1,4 +1,5 @@
 import type {Column} from './columns.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml', 'csv', 'name'] as const
 /** `-o wide` is a table with `--wide`. */
@@ -36,13 +37,13 @@ export interface View<Row = never> {
   /** Like `nameKey`, if the name consists of more than one field. */
   readonly nameOf?: (row: Row) => string
   /** Text above the table. `--no-header` omits it, and the footer too. */
-  readonly headline?: string
+  readonly headline?: Prose
   /** Text below the table. */
-  readonly footer?: string
+  readonly footer?: Prose
   /** Message on stderr for an empty list: `no VMs found`. */
-  readonly empty?: string
+  readonly empty?: Prose
   /** Complete text for users, instead of a table. If empty, nothing is printed. */
-  readonly text?: string
+  readonly text?: Prose
   /** True if `text` is a file, script or log. Otherwise it is prose, which is wrapped on a terminal. */
   readonly verbatim?: boolean
   /** Adds colours to `text`, after control characters from the server were removed. */

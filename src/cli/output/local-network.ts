@@ -1,4 +1,5 @@
 import type {Failure} from '../../domain/failure.js'
+import {prose} from '../../domain/text/advice.js'
 
 const ADVICE =
   'macOS may block this terminal: allow it in System Settings > Privacy & Security > Local Network, and restart it'
@@ -16,5 +17,5 @@ export function withLocalNetworkHint(failed: Failure, platform: NodeJS.Platform)
   const details: Attempt & {readonly endpoints?: unknown} = failed.details ?? {}
   const attempts: readonly Attempt[] = Array.isArray(details.endpoints) ? details.endpoints : [details]
   if (attempts.every(({reason}) => reason !== 'unreachable')) return failed
-  return {...failed, hint: failed.hint === undefined ? ADVICE : `${ADVICE}. ${failed.hint}`}
+  return {...failed, hint: failed.hint === undefined ? ADVICE : prose`${ADVICE}. ${failed.hint}`}
 }

@@ -3,12 +3,15 @@ import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import {renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
+import {jsonOutput} from '../../domain/text/suggestions.js'
 import {withWholeSeconds} from '../../domain/time/output.js'
 import {wrapProse} from './wrap.js'
 
 import type {Failure} from '../../domain/failure.js'
+import {Advice, type Prose} from '../../domain/text/advice.js'
 import type {CommandWithFields} from '../result-fields.js'
 import type {OutputFormat, View} from './format.js'
+import type {Hints} from './hints.js'
 
 export interface RenderOptions {
   readonly format: OutputFormat
@@ -27,6 +30,7 @@ export interface RenderOptions {
   /** Show all columns, regardless of the width. */
   readonly wide?: boolean
   readonly colored?: boolean
+  readonly hints?: Hints
 }
 
 /**
@@ -48,6 +52,7 @@ export async function render<Row>(
   const sorted = sortRows(rows, columns, options.sort)
   if (sorted.isErr()) return err(sorted.error)
   let result = rows === value ? sorted.value : value
+  if (options.format !== 'table') result = jsonOutput(result)
   if (options.fields !== undefined) {
     const {selectFields} = await import('./fields.js')
     const reduced = selectFields(
@@ -93,9 +98,10 @@ export async function render<Row>(
     case 'table': {
       if (view.text !== undefined) return ok(await renderText(view.text, view, options))
       const isList = view.rows !== undefined || Array.isArray(value)
-      if (!isList) return ok(renderFields(rows[0] as Row, selected.value))
+      if (!isList) return ok(renderFields(rows[0] as Row, selected.value, options.hints))
       const table = renderTable(sorted.value, selected.value, {
         header: options.header,
+        hints: options.hints,
         mayDrop: options.columns === undefined,
         ...(options.terminalWidth === undefined || options.wide === true ? {} : {maxWidth: options.terminalWidth}),
         ...(options.colored === true && {paint: await stateColors()}),
@@ -111,9 +117,9 @@ export async function render<Row>(
   }
 }
 
-async function renderText<Row>(raw: string, view: View<Row>, options: RenderOptions): Promise<string> {
-  const safe = printableLines(raw === '' || raw.endsWith('\n') ? raw : `${raw}\n`)
-  const text = view.verbatim === true ? safe : wrapProse(safe, options.terminalWidth)
+async function renderText<Row>(raw: Prose, view: View<Row>, options: RenderOptions): Promise<string> {
+  const wrapped = wrapProse(raw, view.verbatim === true ? undefined : options.terminalWidth)
+  const text = wrapped === '' || wrapped.endsWith('\n') ? wrapped : `${wrapped}\n`
   return options.colored === true && view.paint !== undefined && text !== '' ? view.paint(text) : text
 }
 
@@ -183,7 +189,7 @@ function columnsOf<Row>(rows: readonly Row[]): Column<Row>[] {
   for (const row of rows) {
     // Proxmox VE replies to many changes with null.
     for (const [key, value] of Object.entries(row ?? {})) {
-      if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
+      if (typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Advice)) {
         for (const inner of Object.keys(value as object)) keys.add(`${key}.${inner}`)
       } else keys.add(key)
     }

@@ -1,4 +1,5 @@
 import {exitCodeOf, EXIT_CODES, failureDocument, type Failure} from '../../domain/failure.js'
+import {joinProse, type Prose} from '../../domain/text/advice.js'
 import type {TargetResult} from '../../services/operation/fan-out.js'
 import type {BaseCommand} from '../base-command.js'
 import type {View} from './format.js'
@@ -75,12 +76,12 @@ export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] 
  * Describes the failure of one of several targets, with the commands to continue waiting for its task, to read its log, or to get
  * a missing privilege.
  */
-export function failedText({error, target}: {readonly error: Failure; readonly target: string}): string {
+export function failedText({error, target}: {readonly error: Failure; readonly target: string}): Prose {
   const line = withTarget(target, error)
   const more = error.upid === undefined ? undefined : (error.hint ?? `task: ${error.upid}`)
   const needsHint = error.details?.reason === 'privilege-missing' || error.details?.['logFile'] !== undefined
   const hint = needsHint ? error.hint : undefined
-  return [line, more ?? hint ?? []].flat().join('\n  ')
+  return joinProse([line, more ?? hint], '\n  ')
 }
 
 /** Exit code of several results: 0 if all succeeded, 9 if some did. If all failed, the code that they share, or 9. */

@@ -2,6 +2,8 @@ import {fieldAt, headerOf, type Column} from './columns.js'
 import {asTime} from './human.js'
 import {printable, textWidth, truncate, truncateMiddle} from './text-width.js'
 import {wrapProse} from './wrap.js'
+import type {Hints} from './hints.js'
+import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
 
 interface TableOptions {
   readonly header: boolean
@@ -9,6 +11,8 @@ interface TableOptions {
   readonly maxWidth?: number
   /** False: shorten columns, but do not omit any. */
   readonly mayDrop?: boolean
+  /** Adapts the commands that the format of a column suggests. */
+  readonly hints?: Hints | undefined
   /** Colours a cell. */
   readonly paint?: (text: string, column: Column<never>) => string
 }
@@ -28,18 +32,20 @@ const SHORT_WORDS: ReadonlySet<string> = new Set(['AGE', 'AT', 'HOW', 'KEY', 'NE
 export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<Row>[], options: TableOptions): string {
   if (rows.length === 0) return ''
   const measured = columns.map((column) => {
-    const cells = rows.map((row) => cellText(row, column))
+    const cells = rows.map((row) => cellText(row, column, options.hints))
     const lines = options.header ? [printable(headerOf(column)), ...cells] : cells
     const right = (column.align ?? guessAlign(rows, column)) === 'right'
     const width = lines.reduce((widest, line) => Math.max(widest, textWidth(line)), 0)
     return {column, lines, right, width}
   })
   const lineWidth = measured.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length)
-  const isTooWide = lineWidth > (options.maxWidth ?? Infinity) && options.mayDrop !== false
-  const below = isTooWide ? columns.find(({isFootnote}) => isFootnote) : undefined
+  const mayMove = options.maxWidth !== undefined && options.mayDrop !== false
+  const isTooWide = lineWidth > (options.maxWidth ?? Infinity)
+  const hasCommand = (column: Column<Row>) => rows.some((row) => cellOf(row, column) instanceof Advice)
+  const below = columns.find((column) => mayMove && column.isFootnote && (isTooWide || hasCommand(column)))
   if (below !== undefined && below !== columns[0]) {
     const others = columns.filter((column) => column !== below)
-    return renderTable(rows, others, options) + wrapProse(footnotes(rows, columns[0]!, below), options.maxWidth)
+    return renderTable(rows, others, options) + footnotes(rows, columns[0]!, below, options)
   }
 
   const shown = fit(measured, options)
@@ -58,39 +64,53 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
 }
 
 /** Returns the texts of a column as paragraphs, each once, with the names of its rows. */
-function footnotes<Row>(rows: readonly Row[], name: Column<Row>, column: Column<Row>): string {
-  const names = new Map<string, string[]>()
+function footnotes<Row>(
+  rows: readonly Row[],
+  name: Column<Row>,
+  column: Column<Row>,
+  {hints, maxWidth}: TableOptions,
+): string {
+  const notes = new Map<string, {text: Prose; names: string[]}>()
   for (const row of rows.filter((candidate) => fieldAt(candidate, column.key) !== undefined)) {
-    const text = cellText(row, column)
-    names.set(text, [...(names.get(text) ?? []), cellText(row, name)])
+    const text = mapText(cellOf(row, column, hints), printable)
+    const earlier = notes.get(String(text))?.names ?? []
+    notes.set(String(text), {text, names: [...earlier, cellText(row, name)]})
   }
 
-  return [...names].map(([text, all]) => `\n${all.join(', ')}: ${text}\n`).join('')
+  return [...notes.values()]
+    .map(({names, text}) => wrapProse(prose`\n${names.join(', ')}: ${text}\n`, maxWidth))
+    .join('')
 }
 
 /** Prints a single object as lines of `label  value`. Fields without a value are omitted. */
-export function renderFields<Row>(row: Row, columns: readonly Column<Row>[]): string {
+export function renderFields<Row>(row: Row, columns: readonly Column<Row>[], hints?: Hints): string {
   const present = columns.filter((column) => fieldAt(row, column.key) !== undefined)
   const labels = present.map((column) => printable(sentenceCase(headerOf(column))))
   const width = labels.reduce((widest, label) => Math.max(widest, textWidth(label)), 0)
   return present
     .map((column, i) => {
       const label = labels[i] ?? ''
-      return `${label}${' '.repeat(width - textWidth(label))}${GAP}${cellText(row, column)}\n`
+      return `${label}${' '.repeat(width - textWidth(label))}${GAP}${cellText(row, column, hints)}\n`
     })
     .join('')
 }
 
 /** The text of a field in a table. */
-function cellText<Row>(row: Row, column: Column<Row>): string {
-  const value = fieldAt(row, column.key)
-  if (value === undefined || value === null) return '-'
-  return printable(column.format ? column.format(value, row) : plainText(value))
+function cellText<Row>(row: Row, column: Column<Row>, hints?: Hints): string {
+  return printable(String(cellOf(row, column, hints)))
 }
 
-function plainText(value: unknown): string {
+function cellOf<Row>(row: Row, column: Column<Row>, hints?: Hints): Prose {
+  const value = fieldAt(row, column.key)
+  if (value === undefined || value === null) return '-'
+  const text = column.format ? column.format(value, row) : plainText(value)
+  return hints?.adapt(text) ?? text
+}
+
+function plainText(value: unknown): Prose {
+  if (value instanceof Advice) return value
   if (typeof value === 'boolean') return value ? 'yes' : 'no'
-  if (Array.isArray(value)) return value.length === 0 ? '-' : value.map((item) => plainText(item)).join(',')
+  if (Array.isArray(value)) return value.length === 0 ? '-' : joinProse(value.map(plainText), ',')
   return typeof value === 'object' ? JSON.stringify(value) : String(value)
 }
 

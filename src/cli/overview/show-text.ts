@@ -1,6 +1,7 @@
 import type {GuestDisk} from '../../domain/device/disks.js'
 import type {GuestNic} from '../../domain/device/nics.js'
 import {guestLabel, topicOf} from '../../domain/guest.js'
+import {homelab} from '../../domain/text/advice.js'
 import type {ShownGuest} from '../../services/overview/show.js'
 import {asBytes, asPercent, asShareOf, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
@@ -16,7 +17,7 @@ const MAX_LISTED = 5
 export function guestText(guest: ShownGuest, hints: Hints): string {
   const {address, config, cpus, cpuUsage, lastBackup, memoryBytes, uptimeSeconds, user} = guest
   const isRunning = guest.status === 'running'
-  const login = hints.inText(`homelab proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`)
+  const login = String(hints.adapt(homelab`proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`))
   const devices = Object.entries(config).filter(([key]) => /^(?:usb|hostpci|dev)\d+$/.test(key))
   const blocks = [
     [`${guestLabel(guest)} on ${guest.node}`],
@@ -56,7 +57,7 @@ export function guestText(guest: ShownGuest, hints: Hints): string {
         'Last backup',
         lastBackup && `${asTime(lastBackup.createdAt)} on ${lastBackup.storage}`,
         guest.hasBackups === false && 'none',
-        guest.backupsSkipped !== undefined && `unknown: ${guest.backupsSkipped}`,
+        guest.backupsSkipped !== undefined && `unknown: ${String(hints.adapt(guest.backupsSkipped))}`,
       ),
     ],
   ]

@@ -3,6 +3,7 @@ import {pipeline} from 'node:stream/promises'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {ImageCompression} from '../../domain/file/published-image.js'
+import {prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {gunzip} from './gunzip.js'
 
 export type Chunks = AsyncIterable<Uint8Array>
@@ -10,7 +11,7 @@ export type Chunks = AsyncIterable<Uint8Array>
 export type Unpacker = (chunks: Chunks) => Chunks
 
 const PROGRAMS = {bz2: 'bzip2', xz: 'xz', zst: 'zstd'}
-const DAMAGED = 'cannot unpack it, so it may be damaged or incomplete'
+const cannotUnpack = (program: string): string => `${program} cannot unpack it, so it may be damaged or incomplete`
 
 /** Chooses how to unpack a format. Fails with `not-supported` if that needs a program that is not installed. */
 export function unpackerFor(
@@ -18,22 +19,28 @@ export function unpackerFor(
   platform = process.platform,
 ): Result<Unpacker, Failure> {
   if (compression === undefined) return ok((chunks) => chunks)
-  if (compression === 'gz') return ok(withErrorText(gunzip, `homelab ${DAMAGED}`))
+  if (compression === 'gz') return ok(withErrorText(gunzip, cannotUnpack('homelab')))
   const program = PROGRAMS[compression]
   // An installed xz is twice as fast as the library, and also reads SHA-256 checks and all filters.
   const isInstalled = spawnSync(program, ['--version'], {stdio: 'ignore'}).error === undefined
-  if (isInstalled) return ok(withErrorText((chunks) => runProgram(program, chunks), `${program} ${DAMAGED}`))
+  if (isInstalled) return ok(withErrorText((chunks) => runProgram(program, chunks), cannotUnpack(program)))
   if (compression === 'xz')
-    return ok(withErrorText(unxz, `homelab ${DAMAGED}. If it is intact, it needs xz. ${installText('xz', platform)}`))
+    return ok(
+      withErrorText(
+        unxz,
+        `${cannotUnpack('homelab')}. If it is intact, it needs xz. ${String(installText('xz', platform))}`,
+      ),
+    )
   return fail('not-supported', `unpacking a .${compression} image needs ${program}, which is not installed`, {
-    hint: `Use an unpacked image, or install ${program}. ${installText(program, platform)}`,
+    hint: prose`Use an unpacked image, or install ${program}. ${installText(program, platform)}`,
   })
 }
 
-function installText(program: string, platform: NodeJS.Platform): string {
-  if (platform === 'darwin') return `With Homebrew: brew install ${program}`
-  if (platform === 'win32') return `With Scoop (https://scoop.sh): scoop install ${program}`
-  return `On Debian or Ubuntu: sudo apt install ${program === 'xz' ? 'xz-utils' : program}`
+function installText(program: string, platform: NodeJS.Platform): Prose {
+  if (platform === 'darwin') return prose`With Homebrew: ${runOn('this-computer')`brew install ${program}`}`
+  if (platform === 'win32')
+    return prose`With Scoop (https://scoop.sh): ${runOn('this-computer')`scoop install ${program}`}`
+  return prose`On Debian or Ubuntu: ${runOn('this-computer')`sudo apt install ${program === 'xz' ? 'xz-utils' : program}`}`
 }
 
 /** Replaces the errors of an unpacker with a text, but keeps those of its input, such as a failed download. */

@@ -9,6 +9,7 @@ import {configKind} from '../../domain/guest-config/keys.js'
 import {isOn} from '../../domain/resource/fields.js'
 import {isDocument, type Desired, type Document} from '../../domain/resource/resource.js'
 import type {Secret} from '../../domain/text/secret.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {ContainerCreateRequest, VmCreateRequest} from '../../services/create/request.js'
 import {containerRequest} from '../create/container.js'
 import {containerSpec} from '../create/container-options.js'
@@ -38,7 +39,9 @@ export function guestRequestOf(
     const parsed = spec.safeParse(creationKeys(document, spec.shape))
     if (!parsed.success) {
       const key = parsed.error.issues[0]?.path.join('.')
-      return failAsync('usage', `invalid value for ${key}`, {hint: `See: homelab proxmox ${kind} create --help`})
+      return failAsync('usage', `invalid value for ${key}`, {
+        hint: prose`See: ${homelab`proxmox ${kind} create --help`}`,
+      })
     }
 
     return withClass(parsed.data, environment).andThen(({ask, machineClass}) => {

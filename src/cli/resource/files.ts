@@ -7,6 +7,7 @@ import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {keyOf, type Desired} from '../../domain/resource/resource.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {titleOf} from '../../services/resource/report.js'
 import {isNested} from '../../services/resource/stages.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
@@ -47,7 +48,7 @@ export async function loadResources(paths: readonly string[], runtime: Runtime):
   if (problems.length > 0) return err(problemsFailure('usage', 'resource files', problems, 'Nothing was changed'))
   if (desired.length > 0) return ok(desired)
   return fail('usage', `no resources found in ${paths.join(', ')}`, {
-    hint: 'To write the cluster as files: homelab proxmox export --to DIR',
+    hint: prose`To write the cluster as files: ${homelab`proxmox export --to DIR`}`,
   })
 }
 

@@ -1,5 +1,6 @@
 import {diffArrays} from 'diff'
 import {isDocument, type Difference, type FileValue} from '../../domain/resource/resource.js'
+import {joinProse, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {differs, type Applied} from '../../services/resource/apply.js'
 import type {ResourceProblem, ResourceReport} from '../../services/resource/report.js'
 import type {View} from '../output/format.js'
@@ -17,13 +18,13 @@ const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
 const INDENT = '    '
 
 /** Formats the output of `diff`, and the plan of `apply` and `undo`. Unchanged resources are only counted. */
-export function planText(reports: readonly ResourceReport[], restarts = false): string {
+export function planText(reports: readonly ResourceReport[], restarts = false): Prose {
   const blocks = reports.map((report) => reportLines(report, restarts)).filter((lines) => lines.length > 0)
-  return [...blocks.flat(), ...(blocks.length > 0 ? [''] : []), summaryOf(reports)].join('\n')
+  return joinProse([...blocks.flat(), ...(blocks.length > 0 ? [''] : []), summaryOf(reports)], '\n')
 }
 
 /** The text of `diff --since`, whose changes have already happened. */
-export function changesText(reports: readonly ResourceReport[]): string {
+export function changesText(reports: readonly ResourceReport[]): Prose {
   const count = (wanted: string) => reports.filter(({action}) => action === wanted).length
   const counts = {
     created: count('create'),
@@ -33,11 +34,11 @@ export function changesText(reports: readonly ResourceReport[]): string {
   }
   if (countsText(counts) === '') return 'No differences.'
   const lines = reports.flatMap((report) => reportLines(report, false))
-  return [...lines, '', `${countsText({...counts, unchanged: count('none')})}.`].join('\n')
+  return joinProse([...lines, '', `${countsText({...counts, unchanged: count('none')})}.`], '\n')
 }
 
 /** The result of `apply` and `undo`. It says "ok" only if the second comparison found no difference. */
-export function appliedText({applied, ok, remaining, restarted}: Applied): string {
+export function appliedText({applied, ok, remaining, restarted}: Applied): Prose {
   const count = (...actions: string[]) => applied.filter(({action}) => actions.includes(action)).length
   const counts = {
     created: count('create'),
@@ -50,11 +51,11 @@ export function appliedText({applied, ok, remaining, restarted}: Applied): strin
   const left = remaining.filter(differs).length
   const ending = waiting === 0 ? '' : `; ${waiting} waiting for a restart`
   const last = ok ? `ok: ${done}${ending}` : `not ok: ${done}; ${left} still different or unknown${ending}`
-  return [...remaining.flatMap((report) => reportLines(report, false)), last].join('\n')
+  return joinProse([...remaining.flatMap((report) => reportLines(report, false)), last], '\n')
 }
 
 /** Shows a text about resources. `-o name` and `-o csv` list the resources that differ or were changed. */
-export function planView(text: string, reports: readonly ResourceReport[]): View<ResourceReport> {
+export function planView(text: Prose, reports: readonly ResourceReport[]): View<ResourceReport> {
   return {
     text,
     paint: paintPlan,
@@ -90,7 +91,7 @@ export function differenceLines({after, before, key: path}: Difference): string[
   ]
 }
 
-function reportLines(report: ResourceReport, restarts: boolean): string[] {
+function reportLines(report: ResourceReport, restarts: boolean): Prose[] {
   const {
     action,
     differences = [],
@@ -107,18 +108,18 @@ function reportLines(report: ResourceReport, restarts: boolean): string[] {
   const lines = [
     ...(action === 'create' ? bySlot(differences) : differences).flatMap(differenceLines),
     ...secrets.map((secret) => `+ ${oneLine(secret)}`),
-    ...problems.map((problem) => `! ${oneLine(problemText(problem))}`),
-    ...warnings.map((warning) => `warning: ${oneLine(warning)}`),
-    ...irreversible.map((part) => `cannot be undone: ${oneLine(part)}`),
+    ...problems.map((problem) => prose`! ${mapText(problemText(problem), oneLine)}`),
+    ...warnings.map((warning) => prose`warning: ${mapText(warning, oneLine)}`),
+    ...irreversible.map((part) => prose`cannot be undone: ${mapText(part, oneLine)}`),
     ...(pending === undefined
       ? []
       : [`${restarts && pending.until === 'restart' ? 'will restart for' : waitsFor}: ${pending.keys.join(', ')}`]),
-    ...notes.map((note) => `note: ${oneLine(note)}`),
+    ...notes.map((note) => prose`note: ${mapText(note, oneLine)}`),
     ...(notCompared.length > 0 ? [`not compared: ${notCompared.join(', ')}`] : []),
     ...unmanaged.map(({before, key}) => `not in the file: ${key}: ${valueText(before)}`),
   ]
   if (lines.length === 0 && action === 'none') return []
-  return [`${MARKS[action]} ${oneLine(title)}`, ...lines.map((line) => INDENT + line)]
+  return [`${MARKS[action]} ${oneLine(title)}`, ...lines.map((line) => prose`${INDENT}${line}`)]
 }
 
 /** Puts the parts of a new disk or NIC on one line: `disks.scsi0: {storage: local-lvm, size: 8GiB}`. */
@@ -154,8 +155,8 @@ function countsText(counts: Readonly<Record<string, number>>): string {
     .join(', ')
 }
 
-function problemText({hint, key, message}: ResourceProblem): string {
-  return `${key === undefined ? '' : `${key}: `}${message}${hint === undefined ? '' : `. ${hint}`}`
+function problemText({hint, key, message}: ResourceProblem): Prose {
+  return sentences(key === undefined ? message : `${key}: ${message}`, hint)
 }
 
 /** Keeps a text on one line, so that a line break from the server cannot forge a line of the plan. */

@@ -3,6 +3,7 @@ import {ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
 import type {Change, Desired} from '../../domain/resource/resource.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
 import type {ApplySettings} from '../../services/resource/kind.js'
@@ -85,11 +86,12 @@ export abstract class ResourceCommand extends UndoableCommand {
     verb: string,
   ): Promise<object> {
     this.#isAgreed = flags.yes === true
-    const text = planText(this.hints.inFields(plan.preview.resources), flags.restart)
+    const text = planText(plan.preview.resources, flags.restart)
     if (flags['dry-run'] === true)
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
+    const isIrreversible = plan.preview.resources.some(({irreversible = []}) => irreversible.length > 0)
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
-    if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.noteVerbatim(text)
+    if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)
     const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
     const applied = (await runChange(this, explained, flags, {
       planned: () => text,
@@ -97,10 +99,10 @@ export abstract class ResourceCommand extends UndoableCommand {
       progress: 'apply the changes',
       done: appliedText,
     })) as Applied
-    const summary = appliedText(this.hints.inFields(applied))
+    const summary = appliedText(applied)
     if (!applied.ok) {
       this.endWith(EXIT_CODES.partial)
-      this.repeatOnStderr([failure('partial', `some differences remain\n${summary}`)])
+      this.repeatOnStderr([failure('partial', `some differences remain\n${String(this.hints.adapt(summary))}`)])
     }
 
     return this.present(applied, planView(summary, applied.applied))
@@ -110,6 +112,6 @@ export abstract class ResourceCommand extends UndoableCommand {
 /** Adds the number of completed changes to a failure. */
 function withProgress(cause: Failure): Failure {
   const {applied = [], planned} = cause.details as {applied?: readonly ResourceReport[]; planned?: number}
-  const progress = `${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: homelab proxmox history`
-  return {...cause, hint: cause.hint === undefined ? progress : `${cause.hint}. ${progress}`}
+  const progress = prose`${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: ${homelab`proxmox history`}`
+  return {...cause, hint: sentences(cause.hint, progress)}
 }

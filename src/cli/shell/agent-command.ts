@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {AgentReplies, AgentQuery} from '../../domain/shell/agent-answers.js'
 import type {Guest} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AgentService} from '../../services/shell/agent.js'
 import {BaseCommand} from '../base-command.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -48,7 +48,7 @@ export abstract class VmFreezeCommand extends VmAgentCommand {
     const done = await this.unwrap(agent.freeze(vm, frozen))
     const state = frozen ? 'frozen' : 'thawed'
     const name = vm.name ?? vm.vmid
-    if (frozen) this.note(`to let the guest write again: homelab proxmox vm agent fsfreeze thaw ${shellWord(name)}`)
+    if (frozen) this.note(prose`to let the guest write again: ${homelab`proxmox vm agent fsfreeze thaw ${name}`}`)
     return this.present(
       {...this.about(vm), frozen, ...done},
       {text: `the file systems of ${name} are ${state}${done.changed ? '' : ' already'}`},

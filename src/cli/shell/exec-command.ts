@@ -4,6 +4,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {utf8Text} from '../../domain/text/bytes.js'
 import {EXIT_CODES, fail, type Failure} from '../../domain/failure.js'
 import {guestOnNode, nameOf, type Guest} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {BaseCommand} from '../base-command.js'
 import {parallelFlags, selectorFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
@@ -76,9 +77,8 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const words = this.argv.includes('--') ? this.argv.slice(this.argv.indexOf('--') + 1) : []
     const names = argv.slice(0, argv.length - words.length) as string[]
     if (words.length === 0) {
-      const id = (this.id ?? '').replaceAll(':', ' ')
       this.fail('usage', 'missing command', {
-        hint: `Add it after --: ${this.config.bin} ${id} ${names[0] ?? 'NAME'} -- uptime`,
+        hint: prose`Add it after --: ${homelab`proxmox ${this.commandWords[1]!} exec ${names[0] ?? 'NAME'} -- uptime`}`,
       })
     }
 

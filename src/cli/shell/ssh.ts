@@ -8,6 +8,7 @@ import {
   type SshOptions,
   type SshTarget,
 } from '../../domain/shell/ssh-command.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 import {runProcess, type ProcessEnd, type ProcessPlan} from '../process/run.js'
@@ -68,8 +69,7 @@ export class Ssh {
     const {runtime} = this
     const line = run.line ?? run.more?.join(' ') ?? ''
     if (line === '' || line.startsWith('-')) {
-      const hint =
-        'Give a command after --, or use the console: homelab proxmox vm console, homelab proxmox lxc console'
+      const hint = prose`Give a command after --, or use the console: ${homelab`proxmox vm console`}, ${homelab`proxmox lxc console`}`
       return errAsync(notSimulated('open an SSH session or use options of ssh', hint))
     }
 

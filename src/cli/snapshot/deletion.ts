@@ -1,4 +1,5 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {mapText, prose} from '../../domain/text/advice.js'
 import type {DeletedSnapshots, SnapshotDeletion} from '../../services/snapshot/delete.js'
 import type {BaseCommand} from '../base-command.js'
 import {confirm, type ChangeFlags} from '../change.js'
@@ -8,7 +9,7 @@ type DeletionPlans = readonly GuestPlan<SnapshotDeletion, DeletedSnapshots>[]
 
 /** Lists the snapshots to delete, and ends the command unless the user agrees. */
 export async function confirmDeletion(command: BaseCommand, plans: DeletionPlans, flags: ChangeFlags): Promise<void> {
-  for (const line of plans.flatMap(({text}) => text.split('\n'))) command.note(`  ${line}`)
+  for (const {text} of plans) command.note(prose`  ${mapText(text, (part) => part.replaceAll('\n', '\n  '))}`)
   const affected = plans.filter(({plan}) => plan.isOk() && plan.value.changes)
   const names = affected.flatMap(({plan}) => (plan.isOk() ? plan.value.preview.delete : []))
   const [first] = affected

@@ -1,7 +1,6 @@
 import {safeTry} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {VmidPicker} from '../../services/create/free-vmid.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
 import {TemplateMaker} from '../../services/template/make.js'
@@ -15,6 +14,7 @@ import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
 import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
 import {closest} from '../../domain/text/suggest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The JSON output of `vm create` if it only shows the build of its template. */
 export type TemplateBuildOutput = ChangeOutput<TemplatePreview, BuiltTemplate>
@@ -53,7 +53,7 @@ export async function buildMissingTemplate(
   const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
   await command.unwrap(confirmMissing(pve, missing, notFound))
   if (!flags.download || flags.wait === false)
-    command.fail({...notFound, hint: `Build it first: homelab proxmox template build ${shellWord(name)}`})
+    command.fail({...notFound, hint: prose`Build it first: ${homelab`proxmox template build ${name}`}`})
 
   const plan = async () => {
     await offerContent(command, 'import', flags)
@@ -97,7 +97,7 @@ function withSimilarImages(notFound: Failure, name: string, catalog: readonly Cl
   const similar = names.filter((known) => known === near || known.startsWith(name))
   return similar.length === 0
     ? notFound
-    : {...notFound, hint: `${notFound.hint}; built on first use: ${similar.join(', ')}`}
+    : {...notFound, hint: prose`${notFound.hint}; built on first use: ${similar.join(', ')}`}
 }
 
 function requestedVmids({count = 1, request: {vmid}}: GuestBatch<VmCreateRequest>): number[] {

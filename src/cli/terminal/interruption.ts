@@ -1,8 +1,8 @@
 import {setMaxListeners} from 'node:events'
 
 import {failure, type Failure} from '../../domain/failure.js'
-import {shellLine} from '../../domain/text/shell-words.js'
-import {printableLines} from '../output/text-width.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {Runtime} from '../process/runtime.js'
 
 /** Time to finish after the first Ctrl-C, e.g. to receive the UPID of a started task. */
@@ -16,7 +16,7 @@ export class Interruption {
   readonly #subscriptions: (() => void)[] = []
   /** Work to finish before the process ends, however long it takes. */
   lastWork: () => Promise<void> = async () => {}
-  readonly #critical = new Set<{readonly left: string}>()
+  readonly #critical = new Set<{readonly left: Prose}>()
   #stopped: 'interrupted' | 'stdout-closed' | 'terminated' | undefined
 
   constructor() {
@@ -38,7 +38,7 @@ export class Interruption {
    * @param left message if a second signal ends the process anyway
    * @returns a function that ends the step
    */
-  enterCritical(left: string): () => void {
+  enterCritical(left: Prose): () => void {
     const step = {left}
     this.#critical.add(step)
     return () => void this.#critical.delete(step)
@@ -64,7 +64,7 @@ export class Interruption {
   watch(runtime: Runtime): void {
     const onSignal = (kind: 'interrupted' | 'terminated', code: number) => (): void => {
       if (this.#stopped !== 'interrupted' && this.#stopped !== 'terminated') return this.stop(kind)
-      for (const {left} of this.#critical) runtime.stderr.write(`\n${printableLines(left)}\n`)
+      for (const {left} of this.#critical) runtime.stderr.write(`\n${wrapProse(left, terminalWidth(runtime.stderr))}\n`)
       runtime.exit(code)
     }
     this.#subscriptions.push(
@@ -130,7 +130,7 @@ function withRunning(cause: Failure, upids: readonly string[]): Failure {
   return {
     ...cause,
     upid: first,
-    hint: cause.hint ?? `to wait for it again: homelab proxmox task wait ${shellLine(upids)}`,
+    hint: cause.hint ?? prose`to wait for it again: ${homelab`proxmox task wait ${upids}`}`,
     ...(others.length > 0 ? {details: {...cause.details, running: upids}} : {}),
   }
 }

@@ -1,5 +1,6 @@
 import {formatDuration} from '../../domain/time/duration.js'
-import {printable, printableLines, truncate} from '../output/text-width.js'
+import type {Prose} from '../../domain/text/advice.js'
+import {printable, truncate} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 
@@ -17,7 +18,7 @@ export interface Progress {
   /** Shows lines below the current step, until the next call replaces them. Only on a terminal. */
   details(lines: readonly string[]): void
   /** Prints a line that stays visible. */
-  note(text: string): void
+  note(text: Prose): void
   /** Removes the animation. */
   stop(): void
 }
@@ -45,8 +46,8 @@ export function createProgress(runtime: Runtime, options: ProgressOptions): Prog
   return animate && !options.hasOwnLog ? new TerminalProgress(runtime) : new ScriptProgress(runtime, options)
 }
 
-function writeNote({stderr}: Runtime, text: string): void {
-  stderr.write(`${wrapProse(printableLines(text), terminalWidth(stderr))}\n`)
+function writeNote({stderr}: Runtime, text: Prose): void {
+  stderr.write(`${wrapProse(text, terminalWidth(stderr))}\n`)
 }
 
 function withElapsed(text: string, startedMs: number | undefined, nowMs: number): string {
@@ -98,7 +99,7 @@ class ScriptProgress implements Progress {
 
   details(): void {}
 
-  note(text: string): void {
+  note(text: Prose): void {
     writeNote(this.runtime, text)
   }
 
@@ -166,7 +167,7 @@ class TerminalProgress implements Progress {
     this.#redraw()
   }
 
-  note(text: string): void {
+  note(text: Prose): void {
     const running = this.#spinner?.isSpinning ?? false
     this.#spinner?.stop()
     writeNote(this.runtime, text)

@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {failure, type Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {Runtime} from '../process/runtime.js'
@@ -21,12 +22,12 @@ export interface Prompt {
    * Asks a yes/no question.
    * @param suggested the default answer
    */
-  confirm(question: string, flag: string, suggested?: boolean): ResultAsync<boolean, Failure>
+  confirm(question: string, flag: Prose, suggested?: boolean): ResultAsync<boolean, Failure>
   /** Confirms a change that cannot be undone: true only if exactly this name is typed. */
   confirmName(question: string, name: string, flag: string): ResultAsync<boolean, Failure>
   text(question: string, flag: string): ResultAsync<string, Failure>
   /** Asks for a secret, without showing the input. */
-  secret(question: string, flag: string): ResultAsync<Secret, Failure>
+  secret(question: string, flag: Prose): ResultAsync<Secret, Failure>
   /** Asks for a new password twice, until both answers are equal. */
   newSecret(question: string, flag: string): ResultAsync<Secret, Failure>
 }
@@ -37,7 +38,7 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
 
   const ask = <T>(
     question: string,
-    flag: string,
+    flag: Prose,
     put: (prompts: typeof import('@inquirer/prompts'), message: string) => Promise<T>,
   ): ResultAsync<T, Failure> =>
     new ResultAsync(
@@ -81,9 +82,9 @@ function questionText(question: string, {stderr}: Runtime): string {
   return wrapProse(`? ${printable(question)}`, terminalWidth(stderr)).slice(2)
 }
 
-function cannotAsk(question: string, flag: string, noInput: boolean): Failure {
+function cannotAsk(question: string, flag: Prose, noInput: boolean): Failure {
   const why = noInput ? '--no-input is set' : 'not a terminal'
-  return failure('usage', `cannot prompt (${why}): ${question}`, {hint: `pass ${flag}`})
+  return failure('usage', `cannot prompt (${why}): ${question}`, {hint: prose`pass ${flag}`})
 }
 
 function unanswered(error: unknown): Failure {

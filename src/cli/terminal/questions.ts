@@ -2,6 +2,7 @@ import {styleText} from 'node:util'
 import {checkbox, input, select} from '@inquirer/prompts'
 
 import {defined} from '../../domain/defined.js'
+import {mapText, type Prose} from '../../domain/text/advice.js'
 import {printable} from '../output/text-width.js'
 import {wrapProse} from '../output/wrap.js'
 
@@ -37,7 +38,7 @@ export interface Question {
   readonly refusal?: (answer: string, answers: Answers) => Promise<string | undefined>
   readonly isMany?: boolean
   /** Message if there are no choices. Then the previous question is asked again. */
-  readonly none?: (answers: Answers) => string
+  readonly none?: (answers: Answers) => Prose
 }
 
 const PAGE = 12
@@ -98,7 +99,7 @@ async function ask(
 ): Promise<readonly string[] | typeof BACK> {
   const choices = (await question.choices?.(answers)) ?? []
   if (choices.length === 0 && question.none !== undefined) {
-    process.stderr.write(`${printable(question.none(answers))}\n`)
+    process.stderr.write(`${wrapProse(mapText(question.none(answers), printable), process.stderr.columns)}\n`)
     return BACK
   }
 

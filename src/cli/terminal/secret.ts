@@ -4,6 +4,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import {resolveSecret} from '../../config/resolve-secret.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
+import {commandLinesIn, type Prose} from '../../domain/text/advice.js'
 import {readStdin} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 
@@ -19,9 +20,13 @@ export function secretInFile(flag: string, file: string, {cwd, env, uid}: Runtim
       // A usage error, because the file was named on the command line.
       kind: 'usage',
       message: `${flag}: ${message}`,
-      hint: hint?.startsWith('chmod') === true ? hint : 'Put the secret on the first line of the file',
+      hint: hint !== undefined && fixesPermissions(hint) ? hint : 'Put the secret on the first line of the file',
     }),
   )
+}
+
+function fixesPermissions(hint: Prose): boolean {
+  return commandLinesIn(hint).some(({commands}) => commands[0]?.[0] === 'chmod')
 }
 
 /** The secret in a file, or on stdin for `-`. */

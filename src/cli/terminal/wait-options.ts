@@ -1,6 +1,7 @@
 import type {Interfaces} from '@oclif/core'
 import type {Failure} from '../../domain/failure.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
 import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from './interruption.js'
@@ -28,7 +29,7 @@ export function waitOptionsFrom(
     readonly progress: Progress
     readonly connection: ConnectionNotes
     readonly hints: Hints
-    readonly onWarning: (text: string) => void
+    readonly onWarning: (text: Prose) => void
   },
 ): WaitOptions {
   let running: string | undefined
@@ -36,11 +37,11 @@ export function waitOptionsFrom(
     deadline: awakeTime(runtime) + (flags.timeout ?? DEFAULT_TIMEOUT_MS),
     ...(flags['poll-interval'] !== undefined && {pollIntervalMs: flags['poll-interval']}),
     signal: interruption.signal,
-    onCritical: (left) => interruption.enterCritical(hints.inText(left)),
+    onCritical: (left) => interruption.enterCritical(hints.adapt(left)),
     onStep: ({text, fraction, detail}) => progress.update(text, fraction, detail),
     stepsOnly: !runtime.stderr.isTTY,
-    onWarning: (text, source) => onWarning(source === 'task-log' ? text : hints.inText(text)),
-    onNote: (text) => progress.note(hints.inText(text)),
+    onWarning,
+    onNote: (text) => progress.note(hints.adapt(text)),
     onAnswer: (wait, lost) => connection.notify(wait, lost),
     onTask(upid) {
       if (upid !== undefined) interruption.started(upid)

@@ -5,12 +5,13 @@ import {textFlag} from '../../cli/flags.js'
 import type {PathPrivileges} from '../../domain/access/command-privileges.js'
 import {grantCommands} from '../../domain/access/grant-commands.js'
 import {DEFAULT_SEED_STORAGE, usesSeed} from '../../domain/access/seed-privileges.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {CommandAccess} from '../../services/access/command-access.js'
 
 interface SmallestRole {
   readonly privileges: readonly PathPrivileges[]
   /** The privileges of a role, and the commands that create and grant it. */
-  readonly commands: readonly string[]
+  readonly commands: readonly Prose[]
 }
 
 export default class AuthRole extends PrivilegeCommand<SmallestRole> {
@@ -59,13 +60,13 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const seedStorage = flags['seed-storage'] ?? DEFAULT_SEED_STORAGE
     if (!/^[a-z][\w.-]*$/i.test(seedStorage))
       this.fail('usage', `invalid storage name "${seedStorage}"`, {
-        hint: 'To list storages: homelab proxmox storage list',
+        hint: prose`To list storages: ${homelab`proxmox storage list`}`,
       })
     const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
     const grantee = await this.grantee(flags)
     const isOwnLogin = (flags.user ?? flags.token ?? flags.group) === undefined
     const hints = isOwnLogin ? this.hints.forGrants : this.hints
-    const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.inText(line))
+    const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.adapt(line))
     if (grantee.kind === 'token')
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
     if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify')))
@@ -95,7 +96,7 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const text = [...privileges.map(({path, privileges}) => `${path}: ${privileges.join(', ')}`), '', ...commands]
     return this.present(
       {privileges, commands},
-      {text: commands.length === 0 ? 'no privileges needed' : text.join('\n'), verbatim: true},
+      {text: commands.length === 0 ? 'no privileges needed' : joinProse(text, '\n'), verbatim: true},
     )
   }
 }

@@ -7,6 +7,7 @@ import {Monitor, withDependencies} from '../../autopilot/monitoring/monitor.js'
 import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const MONTH_MS = 30 * 86_400_000
 const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unreachable'])
@@ -53,7 +54,7 @@ export default class AutopilotCheck extends AutopilotCommand {
         {key: 'cause'},
         {key: 'problem'},
       ],
-      empty: 'nothing to check. To add a health check: homelab autopilot add check',
+      empty: prose`nothing to check. To add a health check: ${homelab`autopilot add check`}`,
     })
   }
 }

@@ -8,6 +8,7 @@ import {asTime} from '../../cli/output/human.js'
 import {changesText, planView} from '../../cli/resource/plan-text.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {momentAt} from '../../domain/time/moment.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {differs} from '../../services/resource/apply.js'
 import {changesSince} from '../../services/resource/stored-export.js'
 
@@ -33,7 +34,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     const {clusterExport: service, context, file, monitoring} = await this.fileSettings()
     if (service === undefined || !monitoring.cluster) {
       return this.fail('not-found', `${file} does not export a cluster`, {
-        hint: 'Set hypervisor.context, and remove backup.export_cluster: false. Then run: homelab autopilot backup run',
+        hint: prose`Set hypervisor.context, and remove backup.export_cluster: false. Then run: ${homelab`autopilot backup run`}`,
       })
     }
 

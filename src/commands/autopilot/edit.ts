@@ -6,6 +6,7 @@ import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 export default class AutopilotEdit extends AutopilotCommand {
   static override summary = 'Edit the autopilot config file, and validate it before saving.'
@@ -23,7 +24,7 @@ export default class AutopilotEdit extends AutopilotCommand {
     await this.parse(AutopilotEdit)
     const {environment} = this
     const onUnapproved = (ignored: string): void =>
-      this.note(`ignoring ${ignored}; to approve it: homelab config trust ${ignored}`)
+      this.note(prose`ignoring ${ignored}; to approve it: ${homelab`config trust ${ignored}`}`)
     const file = this.unwrap(findAutopilotFile(environment, {file: this.file, onUnapproved}))
     // The config file is not loaded, because it may be invalid.
     const before = this.unwrap(checkEditable(file, environment))
@@ -38,9 +39,9 @@ export default class AutopilotEdit extends AutopilotCommand {
     await this.edited?.discard()
     if (saved.value !== undefined) this.note(`the previous version is in ${saved.value}`)
     const isDeployed = this.deploymentRecord() !== undefined
-    const next = this.hints.inText(`homelab autopilot ${isDeployed ? 'deploy' : 'validate --online'}${this.fileWords}`)
+    const next = isDeployed ? homelab`autopilot deploy` : homelab`autopilot validate --online`
     const purpose = isDeployed ? 'To apply it in the container' : 'To test it against your servers'
-    return this.present({file, changed: true, next}, {text: `saved ${file}\n${purpose}: ${next}`, nameKey: 'file'})
+    return this.present({file, changed: true, next}, {text: prose`saved ${file}\n${purpose}: ${next}`, nameKey: 'file'})
   }
 
   private async editUntilValid(file: string, before: string): Promise<string> {
@@ -68,7 +69,7 @@ export default class AutopilotEdit extends AutopilotCommand {
   private failAndKeepText(failed: Failure): never {
     const editedFile = this.edited?.file
     if (editedFile === undefined || failed.details?.['editedFile'] !== undefined) this.fail(failed)
-    const hint = [failed.hint, `Your text is in ${editedFile}`].filter(Boolean).join('. ')
+    const hint = sentences(failed.hint, `Your text is in ${editedFile}`)
     this.fail({...failed, hint, details: {...failed.details, editedFile}})
   }
 }

@@ -9,6 +9,7 @@ import {countFlag, diskSizeFlag, parsedBy} from '../../cli/flags.js'
 import {keepFlags, retentionOf} from '../../cli/storage/keep-flags.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {joinProse} from '../../domain/text/advice.js'
 
 /** Converts `2` or `2%` to 0.02. */
 function parsePercent(text: string): Result<number, Failure> {
@@ -68,7 +69,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
     this.progress.stop()
     const known = results.flatMap((result) => (result.ok ? result.value : []))
     const problems = results.flatMap((result) => (result.ok ? [] : failedLines(result)))
-    const text = [estimateText(known, summary), ...problems].join('\n')
+    const text = joinProse([estimateText(known, summary), ...problems], '\n')
     return showResults(this, results, services.length, {text}, {more: summary})
   }
 }

@@ -12,6 +12,7 @@ import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {fail} from '../../domain/failure.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Declare the cause of a finding intended, in the config file.'
@@ -78,16 +79,16 @@ export default class AutopilotIgnore extends AutopilotCommand {
     }
 
     await this.unwrap(applyIgnore(autopilot, plan, this.environment))
-    const next = `homelab autopilot backup run ${service.name}${this.fileWords}`
+    const next = homelab`autopilot backup run ${service.name}`
     const outcomes = covered.map((closed) =>
       canAcknowledge(closed)
         ? `acknowledged ${closed.id}: ${closed.message}`
-        : `The next backup closes ${closed.id}: ${next}`,
+        : prose`The next backup closes ${closed.id}: ${next}`,
     )
     const needsBackup = !covered.every((closed) => canAcknowledge(closed))
     return this.present(
       {...result, changed: !isListed, acknowledged: canAcknowledge(finding), ...(needsBackup && {next})},
-      {text: [...(wasShown ? ['saved the entry'] : describe('added')), ...outcomes].join('\n'), nameKey: 'id'},
+      {text: joinProse([...(wasShown ? ['saved the entry'] : describe('added')), ...outcomes], '\n'), nameKey: 'id'},
     )
   }
 

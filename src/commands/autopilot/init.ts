@@ -68,13 +68,12 @@ import {textsFlag} from '../../cli/flags.js'
 import type {Answers, Question} from '../../cli/terminal/questions.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {byVmid} from '../../domain/guest.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 
 type InitFlags = Interfaces.InferredFlags<typeof AutopilotInit.flags>
 
-const WITHOUT_CLUSTER =
-  'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
+const WITHOUT_CLUSTER = prose`no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: ${homelab`auth login`}`
 
 type HostFlags = EsxiFlags & Partial<Pick<InitFlags, 'replace'>>
 
@@ -133,7 +132,7 @@ export default class AutopilotInit extends AutopilotCommand {
     const before = flags.replace ? undefined : existingText(file)
     const answer = Object.keys(answerFlags).find((name) => (flags[name as keyof typeof flags] ?? false) !== false)
     if (before !== undefined && answer !== undefined) {
-      const hint = 'To extend it: homelab autopilot add --help. To start over, add --replace'
+      const hint = prose`To extend it: ${homelab`autopilot add --help`}. To start over, add --replace`
       this.fail('already-exists', `--${answer} is for a new file, but ${file} exists`, {hint})
     }
 
@@ -257,11 +256,11 @@ export default class AutopilotInit extends AutopilotCommand {
   }
 
   /** Ends the command if a destination of an unsaved config file is refused. Returns the warnings. */
-  private async requireDestinations(settings: AutopilotSettings): Promise<string[]> {
+  private async requireDestinations(settings: AutopilotSettings): Promise<Prose[]> {
     const checked = await this.checkDestinations(settings)
     if (checked.isOk()) return checked.value
     const {hint = 'Fix the cause and try again, or add --skip-test'} = checked.error
-    return this.fail({...checked.error, hint: `Nothing was saved. ${hint}`})
+    return this.fail({...checked.error, hint: prose`Nothing was saved. ${hint}`})
   }
 
   /** Warns about guests and Docker data that an unsaved config file would protect badly, or not at all. */
@@ -276,11 +275,11 @@ export default class AutopilotInit extends AutopilotCommand {
   }
 
   /** Checks each destination of an unsaved config file, and returns the warnings. Fails like `checkDestination`. */
-  private async checkDestinations(settings: AutopilotSettings): Promise<Result<string[], Failure>> {
+  private async checkDestinations(settings: AutopilotSettings): Promise<Result<Prose[], Failure>> {
     const autopilot = await this.openWith(settings, 'read')
     this.progress.start('check the destinations')
     const checked = await safeTry(async function* () {
-      const warnings: string[] = []
+      const warnings: Prose[] = []
       for (const destination of destinationsOf(settings))
         warnings.push(...(yield* checkDestination(autopilot, destination)))
       return ok(warnings)
@@ -323,7 +322,7 @@ export default class AutopilotInit extends AutopilotCommand {
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(shortageText(room))
     if (unknown.length > 0)
       await this.warning(
-        `cannot tell whether the backups of ${unknown.join(', ')} fit on their storage; to see why, run: homelab autopilot validate --online${this.fileWords}`,
+        prose`cannot tell whether the backups of ${unknown.join(', ')} fit on their storage; to see why, run: ${homelab`autopilot validate --online`}`,
       )
   }
 
@@ -364,7 +363,7 @@ export default class AutopilotInit extends AutopilotCommand {
       if (sent.isOk()) {
         if (!this.isAsked) this.note('a test alert was sent')
       } else if (sent.error.kind === 'interrupted') this.fail(sent.error)
-      else await this.warning(`${sent.error.message}. To try again: homelab autopilot notify ${channel.name}`)
+      else await this.warning(prose`${sent.error.message}. To try again: ${homelab`autopilot notify ${channel.name}`}`)
     }
   }
 
@@ -472,11 +471,11 @@ export default class AutopilotInit extends AutopilotCommand {
 
     const typed = this.globals.context
     const typedWords = typed === undefined ? [] : ['--context', typed]
-    const hint = `To switch clusters: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
+    const hint = prose`To switch clusters: ${homelab`autopilot init ${words} ${typedWords}`}`
     // Fail if `--context` selects a different cluster than the config file, because the wrong guests would be added.
     // Only warn if the file sets `hypervisor.host`, since one cluster can have several addresses.
     if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
-    await this.warning(`${problem}. ${hint}`)
+    await this.warning(prose`${problem}. ${hint}`)
     return false
   }
 
@@ -486,7 +485,6 @@ export default class AutopilotInit extends AutopilotCommand {
     flags: Pick<InitFlags, 'start'> & Partial<Pick<InitFlags, 'first-backup'>>,
     isNew: boolean,
   ): Promise<object> {
-    const {fileWords} = this
     const {file} = result
     const settings = await this.unwrap(this.load({file}))
     const autopilot = await this.withAllGuests(await this.openWith(settings, 'read'))
@@ -494,7 +492,7 @@ export default class AutopilotInit extends AutopilotCommand {
     // current folder.
     const fileArgs = this.defaultFile() === file ? [] : ['--file', file]
     const backupArgs = await firstBackupArgs(autopilot)
-    const setup = {command: this, autopilot, home: this.environment.home, backupArgs, fileArgs, fileWords}
+    const setup = {command: this, autopilot, home: this.environment.home, backupArgs, fileArgs}
     const daemon = flags.start ? 'install' : undefined
     const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
     const needsDeploy = checkLinux(this.runtime.platform).isErr()
@@ -504,13 +502,13 @@ export default class AutopilotInit extends AutopilotCommand {
         : {daemon, firstBackup: firstBackup === true, savesKit: false}
     const proof = await runStartPlan(setup, plan)
     const isRunning = autopilot.state.daemons.find() !== undefined || this.deploymentRecord() !== undefined
-    const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy}, fileWords)
+    const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy})
     const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
-    const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment, fileWords)] : []
+    const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment)] : []
     const kit = isNew ? ['', ...(await kitLines(setup, plan.savesKit))] : []
-    const text = [...proof.failures, summary, ...proof.lines, ...phone, '', ...steps, ...kit].join('\n')
+    const text = joinProse([...proof.failures, summary, ...proof.lines, ...phone, '', ...steps, ...kit], '\n')
     if (plan.daemon === 'serve') {
-      this.note(`${text}\n`)
+      this.note(prose`${text}\n`)
       await this.handOver('autopilot:serve', fileArgs)
     }
 

@@ -5,6 +5,7 @@ import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autop
 import {serveFlags, serveArguments, usesTls} from '../../autopilot/cli/serve.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotInstall extends AutopilotCommand {
   static override summary = 'Install the autopilot as a systemd service.'
@@ -41,7 +42,7 @@ export default class AutopilotInstall extends AutopilotCommand {
     const {programs} = this
     if (flags.start && !(await hasSystemd(programs)))
       this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {
-        hint: 'To run the autopilot in this terminal: homelab autopilot serve',
+        hint: prose`To run the autopilot in this terminal: ${homelab`autopilot serve`}`,
       })
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
@@ -53,18 +54,24 @@ export default class AutopilotInstall extends AutopilotCommand {
       this.endWith(EXIT_CODES.partial)
     }
 
-    const lines = next.map((line) => `  ${line}`).join('\n')
-    const done = flags.start ? 'written and started.' : `written. To start it:\n${lines}`
+    const lines = joinProse(
+      next.map((line) => prose`  ${line}`),
+      '\n',
+    )
+    const done = flags.start ? 'written and started.' : prose`written. To start it:\n${lines}`
     const until = warning === undefined ? '' : ', but only until you log out'
     const dashboard = `${usesTls(flags) ? 'https' : 'http'}://${flags.listen}`
     return this.present(
       {unit: unit.file, next, dashboard},
       {
-        text: [
-          `${unit.file} ${done}`,
-          `The service runs all jobs on schedule${until}.`,
-          `To log in to the dashboard at ${dashboard}: homelab autopilot dashboard${this.fileWords}`,
-        ].join('\n'),
+        text: joinProse(
+          [
+            prose`${unit.file} ${done}`,
+            `The service runs all jobs on schedule${until}.`,
+            prose`To log in to the dashboard at ${dashboard}: ${homelab`autopilot dashboard`}`,
+          ],
+          '\n',
+        ),
       },
     )
   }

@@ -5,6 +5,7 @@ import {stateLogPath} from '../../autopilot/cli/log/file.js'
 import {LogReader, mentions, type LogEntry} from '../../autopilot/cli/log/reader.js'
 import {countFlag, momentFlag} from '../../cli/flags.js'
 import {momentAt} from '../../domain/time/moment.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const DEFAULT_ENTRIES = 50
 const FOLLOW_INTERVAL_MS = 500
@@ -49,7 +50,8 @@ export default class AutopilotLogs extends AutopilotCommand {
     const selected = all.filter(isSelected)
     const count = flags.lines ?? (flags.since === undefined ? DEFAULT_ENTRIES : Infinity)
     const entries = selected.slice(Math.max(0, selected.length - count))
-    if (all.length === 0) this.note('the daemon log is empty. To start the daemon: homelab autopilot install --start')
+    if (all.length === 0)
+      this.note(prose`the daemon log is empty. To start the daemon: ${homelab`autopilot install --start`}`)
     else if (selected.length === 0) this.note('no log entries match')
     if (!flags.follow) return this.present(entries, {text: entries.map(entryText).join('\n'), verbatim: true})
 

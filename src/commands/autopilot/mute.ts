@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
 import {durationFlag} from '../../cli/flags.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotMute extends MuteCommand {
   static override summary = 'Mute alerts for a service, node or storage.'
@@ -35,9 +35,7 @@ export default class AutopilotMute extends MuteCommand {
       if (flags.off) state.messages.unmute(name)
       else state.messages.mute(name, flags.for === undefined ? undefined : timing.now() + flags.for)
       if (!flags.off && flags.for === undefined)
-        this.note(
-          `muted alerts for ${name} until it recovers. To unmute: homelab autopilot unmute ${shellWord(name)}${this.fileWords}`,
-        )
+        this.note(prose`muted alerts for ${name} until it recovers. To unmute: ${homelab`autopilot unmute ${name}`}`)
     }
 
     return this.presentMutes(autopilot)

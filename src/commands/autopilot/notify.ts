@@ -9,6 +9,7 @@ import {sendTestMessage} from '../../autopilot/cli/test-message.js'
 import {listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {programEnvironment} from '../../autopilot/core/programs/environment.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const MAX_SENT = 100
 
@@ -31,7 +32,9 @@ export default class AutopilotNotify extends AutopilotCommand {
     const {args, flags} = await this.parse(AutopilotNotify)
     if (args.channel !== undefined) {
       if (flags.summary)
-        this.fail('usage', '--summary takes no channel name', {hint: 'Run: homelab autopilot notify --summary'})
+        this.fail('usage', '--summary takes no channel name', {
+          hint: prose`Run: ${homelab`autopilot notify --summary`}`,
+        })
       await this.sendTest(args.channel)
       return this.present({channel: args.channel, sent: true}, {text: `${args.channel}: test message sent`})
     }
@@ -66,7 +69,7 @@ export default class AutopilotNotify extends AutopilotCommand {
       nameKey: 'id',
       empty:
         channels.length === 0
-          ? `no alerts are sent, because ${file} has no notification channel; to add one: homelab autopilot add alert`
+          ? prose`no alerts are sent, because ${file} has no notification channel; to add one: ${homelab`autopilot add alert`}`
           : 'no notifications are queued',
     })
   }
@@ -81,7 +84,7 @@ export default class AutopilotNotify extends AutopilotCommand {
     }
 
     const title = `${summary.name}: ${summary.title}`
-    return this.present({title, text: summary.body}, {text: `${title}\n${summary.body}`})
+    return this.present({title, text: summary.body}, {text: prose`${title}\n${summary.body}`})
   }
 
   private showHistory({state}: Autopilot): object {

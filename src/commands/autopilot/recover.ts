@@ -20,6 +20,7 @@ import type {Typed} from '../../cli/ask-missing.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import type {Question} from '../../cli/terminal/questions.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRecover extends RecoveryCommand {
   static override summary = 'Rebuild your homelab from its backups.'
@@ -130,7 +131,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     const run = unfinishedRecovery(state)
     if (run !== undefined && state.activeRuns().has(run))
       this.fail('locked', `the recovery ${run} is in progress`, {
-        hint: `To see its progress: homelab autopilot runs ${run}`,
+        hint: prose`To see its progress: ${homelab`autopilot runs ${run}`}`,
       })
     return run
   }

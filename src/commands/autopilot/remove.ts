@@ -10,6 +10,7 @@ import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRemove extends EntryCommand {
   static override summary = 'Remove a folder, service, copy, alert channel or health check.'
@@ -61,7 +62,7 @@ export default class AutopilotRemove extends EntryCommand {
     const service = flags['delete-backups'] ? this.unwrap(serviceToDelete(entry, this.isDeployed)) : undefined
     if (removal === undefined && service === undefined)
       this.fail('not-found', `${name} was already removed, and only its backups are left`, {
-        hint: `To delete them: homelab autopilot remove ${name} --delete-backups`,
+        hint: prose`To delete them: ${homelab`autopilot remove ${name} --delete-backups`}`,
       })
 
     const files = edit?.files ?? []
@@ -91,12 +92,12 @@ export default class AutopilotRemove extends EntryCommand {
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
     const notes = [
       ...(service === undefined ? (removal?.notes ?? []) : finishDeletion(autopilot, storedName(service), done)),
-      ...(this.isDeployed ? ['To apply the change to the deployed autopilot: homelab autopilot deploy'] : []),
-    ].map((note) => this.withFile(note))
+      ...(this.isDeployed ? [prose`To apply the change to the deployed autopilot: ${homelab`autopilot deploy`}`] : []),
+    ]
     const backups = done.map((stored) => deletionJson(stored))
     return this.present(
       {name, files, backups, notes, changed: edit !== undefined || failed.length < done.length},
-      {text: [...describe('removed', 'deleted', done), ...notes].join('\n')},
+      {text: joinProse([...describe('removed', 'deleted', done), ...notes], '\n')},
     )
   }
 }

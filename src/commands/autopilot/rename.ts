@@ -14,6 +14,7 @@ import type {Typed} from '../../cli/ask-missing.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRename extends EntryCommand {
   static override summary = 'Rename a service, and keep its backups and history.'
@@ -57,7 +58,7 @@ export default class AutopilotRename extends EntryCommand {
         'not-supported',
         'cannot rename a service while its history is in the container of a deployed autopilot',
         {
-          hint: 'To give a folder another name anyway, remove it, then run: homelab autopilot add folder PATH --name NAME',
+          hint: prose`To give a folder another name anyway, remove it, then run: ${homelab`autopilot add folder PATH --name NAME`}`,
         },
       )
     const autopilot = await this.open()

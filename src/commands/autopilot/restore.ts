@@ -23,7 +23,7 @@ import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {CommandError} from '../../cli/command-error.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {homelab, joinProse, prose, type Advice} from '../../domain/text/advice.js'
 
 /** The flags with a value that describe a restore. */
 const HOW_FLAGS = ['as', 'backup', 'before', 'from', 'path', 'to'] as const
@@ -71,7 +71,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     // A Proxmox guest is restored by its node, so this machine's system does not matter.
     if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
     const flags = {...typed, ...chosen}
-    const commandFor = ({id}: Backup): string => restoreLine(service.name, id, flags, this.runtime.cwd)
+    const commandFor = ({id}: Backup): Advice => restoreLine(service.name, id, flags, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
     if (flags['no-safety-copy'] && !isInCluster(service))
       await this.warning(`--no-safety-copy has no effect: ${service.name} is not a Proxmox guest`)
@@ -110,9 +110,9 @@ export default class AutopilotRestore extends AutopilotCommand {
       const current = names === '' ? [] : [`Services: ${names}`]
       const others = removed.map(
         (service) =>
-          `To restore the removed service ${service.name}: homelab autopilot restore ${service.name} --to DIR`,
+          prose`To restore the removed service ${service.name}: ${homelab`autopilot restore ${service.name} --to DIR`}`,
       )
-      const hint = [...current, ...others].join('. ') || 'Services: none'
+      const hint = joinProse([...current, ...others], '. ') || 'Services: none'
       return this.fail('usage', 'missing argument: the service to restore', {hint})
     }
 
@@ -121,7 +121,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     const words = Object.entries(chosen).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],
     )
-    if (asksHow) this.note(`$ ${shellLine(['homelab', 'autopilot', 'restore', service.name, ...words])}`)
+    if (asksHow) this.note(prose`$ ${homelab`autopilot restore ${service.name} ${words}`}`)
     return {service, chosen}
   }
 }

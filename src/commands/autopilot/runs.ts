@@ -5,6 +5,7 @@ import {countFlag, listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {runHistory, runSteps, type StepRow} from '../../autopilot/core/runs/history.js'
 import {stepOutput} from '../../autopilot/core/runs/output.js'
+import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
   static override summary = 'List recent runs or show the details of one run.'
@@ -27,9 +28,9 @@ export default class AutopilotRuns extends AutopilotCommand {
     const {state} = await this.open()
     if (args.run !== undefined) {
       const steps = this.unwrap(runSteps(state, args.run))
-      const hints = steps.flatMap(({result: {hint} = {}, service}) => (hint ? `${service}: ${String(hint)}` : []))
+      const hints = steps.flatMap(({result: {hint} = {}, service}) => (hint ? prose`${service}: ${hint as Prose}` : []))
       // Print the hints when the command closes, so that they appear below the table.
-      if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(['', ...hints].join('\n')))
+      if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(joinProse(['', ...hints], '\n')))
       const output = steps.map((step) => stepOutput(step))
       return this.present(output, {
         ...(this.format === 'table' && {rows: steps.flatMap((step) => [step, ...phaseRows(step)])}),

@@ -4,6 +4,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
 import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotSchedule extends AutopilotCommand {
   static override summary = 'Show or change the backup time.'
@@ -43,6 +44,6 @@ export default class AutopilotSchedule extends AutopilotCommand {
     await this.unwrap(replaceConfig(file, {expected, text}, now, this.environment))
     this.note(`saved ${file}`)
     if (this.deploymentRecord() !== undefined)
-      this.note(`To apply it in the container: homelab autopilot deploy${this.fileWords}`)
+      this.note(prose`To apply it in the container: ${homelab`autopilot deploy`}`)
   }
 }

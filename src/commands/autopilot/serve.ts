@@ -17,6 +17,7 @@ import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
 import {loginDigest} from '../../autopilot/cli/cluster-context.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
+import type {Prose} from '../../domain/text/advice.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
@@ -93,7 +94,7 @@ export default class AutopilotServe extends CredentialCommand {
           actions: actionsOf(autopilot, {
             start: (kind, service) => daemon.start(kind, [service], this.signal),
             restore: (service, order) => daemon.restore(service, order, this.signal),
-            fileWords: this.fileWords,
+            file: this.file,
             environment: this.environment,
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
@@ -108,7 +109,7 @@ export default class AutopilotServe extends CredentialCommand {
     const address = {urls: dashboardUrls(server.url, flags), fingerprint: certificate?.fingerprint}
     daemons.setDashboard(address)
     this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${address.urls.join(' ')}`)
-    const login = {token, folder, fileWords: this.fileWords, isTerminal: this.runtime.stdout.isTTY}
+    const login = {token, folder, isTerminal: this.runtime.stdout.isTTY}
     for (const line of dashboardLines(address, login, this.runtime.now())) this.paragraph(line)
     for (const warning of startWarnings(autopilot.settings)) await this.warning(warning)
     const working = daemon.run(this.signal)
@@ -126,8 +127,8 @@ export default class AutopilotServe extends CredentialCommand {
     return this.present({url: `${address.urls[0]}/`}, {text: ''})
   }
 
-  override async warning(text: string): Promise<void> {
-    this.daemonLog.write(`warning: ${text}`)
+  override async warning(text: Prose): Promise<void> {
+    this.daemonLog.write(`warning: ${String(text)}`)
     await super.warning(text)
   }
 

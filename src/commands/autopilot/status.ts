@@ -16,6 +16,7 @@ import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
@@ -68,7 +69,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     await this.warnAboutUnlistedGuests(autopilot)
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
     await this.deliver(autopilot)
-    const output = {fileWords: this.fileWords, isLocal: flags.local, isTable: this.format === 'table'}
+    const output = {isLocal: flags.local, isTable: this.format === 'table'}
     const daemon = await reportDaemon(this, autopilot, output)
     const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
     const all = serviceStatus(autopilot, timing.now(), checked).map((row) => ({...row, daemon}))
@@ -78,12 +79,13 @@ export default class AutopilotStatus extends AutopilotCommand {
     const isOne = args.service !== undefined
     const shown = this.present(isOne ? rows[0]! : rows, {
       columns: statusColumns(rows, typeLabels, isOne),
-      empty: 'no services in the config file. To add one: homelab autopilot add folder',
+      empty: prose`no services in the config file. To add one: ${homelab`autopilot add folder`}`,
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
-    const findings = statusNotes(rows, problems, isOne ? [] : clusterFindings(autopilot))
-    if (this.format === 'table' && findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
+    const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot))
+    if (this.format === 'table' && findings.length > 0)
+      this.onClose(() => this.note(joinProse(['', ...findings], '\n')))
     return shown
   }
 
@@ -92,7 +94,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     return this.present(rows, {
       columns: survivorColumns(rows),
       nameKey: 'service',
-      empty: 'no services in the config file. To add one: homelab autopilot add folder',
+      empty: prose`no services in the config file. To add one: ${homelab`autopilot add folder`}`,
     })
   }
 }

@@ -4,6 +4,7 @@ import {hasUnit, removeUnit, unitFor} from '../../autopilot/setup/install/instal
 import {keptPaths} from '../../autopilot/setup/install/kept.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 
 export default class AutopilotUninstall extends AutopilotCommand {
   static override summary = 'Stop the autopilot, and remove its systemd service.'
@@ -33,7 +34,9 @@ export default class AutopilotUninstall extends AutopilotCommand {
     await this.unwrap(removeUnit(this.programs, environment))
     // Other services of this user may rely on lingering, and it may have been on before the installation.
     if (environment.uid !== 0)
-      this.note('lingering stays as it is, in case other services need it. To turn it off: loginctl disable-linger')
+      this.note(
+        prose`lingering stays as it is, in case other services need it. To turn it off: ${runOn('this-computer')`loginctl disable-linger`}`,
+      )
     return present(`stopped the autopilot and deleted ${unit}`, {changed: true})
   }
 
@@ -42,11 +45,11 @@ export default class AutopilotUninstall extends AutopilotCommand {
     const container = this.deploymentRecord()?.name
     if (container !== undefined)
       this.fail('refused', `the autopilot runs in the container ${container}`, {
-        hint: 'To remove that container: homelab autopilot deploy --remove',
+        hint: prose`To remove that container: ${homelab`autopilot deploy --remove`}`,
       })
     if (hasUnit({...this.environment, uid: 0}))
       this.fail('refused', 'the autopilot is installed as a system service', {
-        hint: 'Run: sudo homelab autopilot uninstall',
+        hint: prose`Run: ${runOn('this-computer')`sudo homelab autopilot uninstall`}`,
       })
   }
 }

@@ -12,6 +12,7 @@ import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
 import {offerUpdates} from '../../autopilot/cli/update-offer.js'
 import {counted} from '../../domain/text/lines.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
@@ -49,7 +50,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
     // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
     if (services.length === 0) {
-      this.note('no service is set up for updates; to change that: homelab autopilot add updates')
+      this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates`}`)
       return this.present(flags.check ? [] : resultsOf([], 0), {text: ''})
     }
 
@@ -71,7 +72,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const names = services.map(({name}) => name)
     for (const {run, service} of interruptedSteps(autopilot.state, 'update', names))
       this.note(
-        `run ${run} has not finished the update of ${service}; to resume the run: homelab autopilot resume ${run}`,
+        prose`run ${run} has not finished the update of ${service}; to resume the run: ${homelab`autopilot resume ${run}`}`,
       )
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
       runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
@@ -96,8 +97,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     })
     this.endWith(exitCodeOfResults(outcomes, services.length))
     const failed = outcomes.filter((result) => !result.ok)
-    for (const {error, target} of failed)
-      await this.warning(`${target}: ${error.message}${error.hint === undefined ? '' : `. ${error.hint}`}`)
+    for (const {error, target} of failed) await this.warning(sentences(`${target}: ${error.message}`, error.hint))
     const unchecked = services.length - (outcomes.length - failed.length)
     const rows = checked.flatMap((result) =>
       result.ok ? result.value.map((update) => ({service: result.target, ...update})) : [],

@@ -12,6 +12,7 @@ import {AllGuests} from '../../autopilot/platforms/proxmox/all-guests.js'
 import {downloadLines, forecastDestinations} from '../../autopilot/backup/forecast.js'
 import {immutabilityWarning} from '../../autopilot/cli/output/findings.js'
 import {validateOnline} from '../../autopilot/setup/validate-online.js'
+import {joinProse} from '../../domain/text/advice.js'
 
 export default class AutopilotValidate extends AutopilotCommand {
   static override summary = 'Validate the autopilot config file.'
@@ -45,7 +46,7 @@ export default class AutopilotValidate extends AutopilotCommand {
       const forecasts = autopilot === undefined ? [] : await forecastDestinations(autopilot)
       const destinations = forecasts.filter(({download}) => download !== undefined)
       const valid = `${file} is valid: ${counted(services.length, 'service')}, ${counted(channels.length, 'channel')}`
-      const text = [valid, ...downloadLines(destinations)].join('\n')
+      const text = joinProse([valid, ...downloadLines(destinations)], '\n')
       return this.present({...summary, ...(destinations.length > 0 && {destinations})}, {text})
     }
 
@@ -54,6 +55,6 @@ export default class AutopilotValidate extends AutopilotCommand {
     const {checked, details, isValid, lines} = await validateOnline(this, autopilot)
     const exitCode = isValid ? 0 : EXIT_CODES['check-failed']
     const more = {...summary, ...details}
-    return showResults<object>(this, checked, checked.length, {text: lines.join('\n')}, {exitCode, more})
+    return showResults<object>(this, checked, checked.length, {text: joinProse(lines, '\n')}, {exitCode, more})
   }
 }

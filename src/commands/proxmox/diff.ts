@@ -44,6 +44,6 @@ export default class Diff extends ResourceCommand {
     if (refused !== undefined) this.fail(refused)
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
-    return this.present({equal: isEqual, resources}, planView(planText(this.hints.inFields(resources)), resources))
+    return this.present({equal: isEqual, resources}, planView(planText(resources), resources))
   }
 }

@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 import {hostFlags, HostsCommand} from '../../cli/guest/hosts-command.js'
 import {jsonText} from '../../cli/output/render.js'
 import {dynamicInventory, hostVariables, staticInventory} from '../../domain/guest/host-files.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 import type {OutputFormat} from '../../cli/output/format.js'
 
@@ -33,7 +34,9 @@ export default class Inventory extends HostsCommand {
     if (flags.host !== undefined) {
       const [host] = list.hosts
       if (host !== undefined) return this.answerAnsible(hostVariables(host))
-      this.fail('not-found', `host "${flags.host}" is not in the inventory`, {hint: 'See: homelab proxmox inventory'})
+      this.fail('not-found', `host "${flags.host}" is not in the inventory`, {
+        hint: prose`See: ${homelab`proxmox inventory`}`,
+      })
     }
 
     const {stringify} = await import('yaml')

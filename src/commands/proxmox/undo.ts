@@ -11,6 +11,7 @@ import {appliedText, planView} from '../../cli/resource/plan-text.js'
 import {ResourceCommand} from '../../cli/resource/resource-command.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {latestUndoable, type HistoryRecord} from '../../domain/history/record.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {HistoryUndoService} from '../../services/history/undo.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
@@ -60,13 +61,15 @@ export default class Undo extends ResourceCommand {
    */
   private async findRecord(id: string | undefined): Promise<HistoryRecord> {
     if (id !== undefined && !/^\d+$/.test(id))
-      this.fail('usage', `invalid ID "${id}"`, {hint: 'Use a number from the first column of: homelab proxmox history'})
+      this.fail('usage', `invalid ID "${id}"`, {
+        hint: prose`Use a number from the first column of: ${homelab`proxmox history`}`,
+      })
     const {endpoints} = await this.settings()
     this.#records = this.unwrap(readHistory(new HistoryStore(this.environment), endpoints, (text) => this.note(text)))
     const record =
       id === undefined ? latestUndoable(this.#records) : this.#records.find((known) => known.id === Number(id))
     const missing = id === undefined ? 'there is no change to undo' : `change ${id} not found`
-    if (record === undefined) this.fail('not-found', missing, {hint: 'See: homelab proxmox history'})
+    if (record === undefined) this.fail('not-found', missing, {hint: prose`See: ${homelab`proxmox history`}`})
     this.note(`change ${record.id}: ${record.command}, ${asTime(record.startedAt)}`)
     return record
   }
@@ -78,16 +81,14 @@ export default class Undo extends ResourceCommand {
     const applied = result as Applied
     // A deletion is irreversible itself, but it reverts the creation completely.
     const kept = plan.preview.resources.filter(({action}) => action !== 'delete')
-    const notUndone = kept.flatMap(({irreversible = [], title}) => irreversible.map((part) => `${title}: ${part}`))
+    const notUndone = kept.flatMap(({irreversible = [], title}) => irreversible.map((part) => prose`${title}: ${part}`))
     const isImpossible = !plan.changes && applied.ok && notUndone.length > 0
     // A failed undo stays the latest change. Otherwise a retry would revert an earlier, unrelated change.
     if (isImpossible) this.endWith(EXIT_CODES.refused)
     else if (applied.ok) await this.markUndone(record)
     const text = isImpossible
-      ? this.hints.inText(
-          'nothing could be undone. To undo an earlier change, pass its ID from: homelab proxmox history',
-        )
-      : appliedText(this.hints.inFields(applied)) + (notUndone.length === 0 ? '' : '; some parts could not be undone')
+      ? prose`nothing could be undone. To undo an earlier change, pass its ID from: ${homelab`proxmox history`}`
+      : joinProse([appliedText(applied), notUndone.length > 0 && 'some parts could not be undone'], '; ')
     return this.present(
       {undoOf: record.id, ...applied, ok: applied.ok && !isImpossible, notUndone},
       planView(text, applied.applied),

@@ -1,5 +1,6 @@
 import {SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'
 import {failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {instanceStatus} from '../../simulator/instance/instance.js'
 
 export default class SimulatorStatus extends SimulatorCommand<SimulatorRow> {
@@ -20,7 +21,7 @@ export default class SimulatorStatus extends SimulatorCommand<SimulatorRow> {
     if (record === undefined || state === 'unknown') {
       return this.fail(
         failure('not-found', `simulator ${name} not found`, {
-          hint: `To start it: homelab simulator start --name ${name}`,
+          hint: prose`To start it: ${homelab`simulator start --name ${name}`}`,
         }),
       )
     }

@@ -5,12 +5,13 @@ import {closest} from '../../domain/text/suggest.js'
 import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {splitCommand} from '../../domain/text/split-command.js'
 import {asRecord} from '../../domain/unknown-value.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** A problem without its position in the text. */
 export interface Violation {
   readonly path: readonly PropertyKey[]
   readonly message: string
-  readonly remedy: string
+  readonly remedy: Prose
 }
 
 type Fields = Readonly<Record<string, unknown>>
@@ -36,7 +37,7 @@ function checkAudit(name: string, context: Fields): Violation[] {
     if (typeof text !== 'string') return []
     const rule = parseIgnoreRule(text)
     if (rule.isOk()) return []
-    const {hint = ''} = rule.error
+    const hint = String(rule.error.hint ?? '')
     return {
       path: ['contexts', name, 'audit', 'ignore', index],
       message: 'is not a valid CODE or CODE:GUEST',
@@ -112,7 +113,7 @@ function checkContext(name: string, context: Fields): Violation[] {
     violations.push({
       path: at('fingerprint'),
       message: 'is not a SHA-256 fingerprint',
-      remedy: 'use 32 hex bytes, AA:BB:…; homelab auth login shows them',
+      remedy: prose`use 32 hex bytes, AA:BB:…; ${homelab`auth login`} shows them`,
     })
   }
 

@@ -1,5 +1,5 @@
 import {dictionary} from '../dictionary.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, inSequence, type Advice} from '../text/advice.js'
 import {byPath, type PathPrivileges} from './command-privileges.js'
 import type {Role, SubjectType} from './grant.js'
 
@@ -10,20 +10,20 @@ export interface Grantee {
   readonly id: string
 }
 
-const createRole = (name: string, privileges: readonly string[]): string =>
-  `homelab proxmox role create ${shellWord(name)} --privileges ${privileges.join(',')}`
+const createRole = (name: string, privileges: readonly string[]): Advice =>
+  homelab`proxmox role create ${name} --privileges ${privileges.join(',')}`
 
 /** Returns the flag that names the grantee, e.g. `--user ann@pve`. */
-export const grantFlag = ({id, kind}: Grantee): string => `--${kind} ${shellWord(id)}`
+export const grantFlag = ({id, kind}: Grantee): string[] => [`--${kind}`, id]
 
-const grantRole = (path: string, role: string, grantee: Grantee): string =>
-  `homelab proxmox acl add ${shellWord(path)} ${grantFlag(grantee)} --role ${shellWord(role)}`
+const grantRole = (path: string, role: string, grantee: Grantee): Advice =>
+  homelab`proxmox acl add ${path} ${grantFlag(grantee)} --role ${role}`
 
 /**
  * Commands that create a role with these privileges, and grant it on the paths where they are needed. Privileges on a
  * single storage get a role of their own, so that they do not apply to other storages.
  */
-export function grantCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly string[] {
+export function grantCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly Advice[] {
   const storages = needed.filter(({path}) => path.startsWith('/storage/'))
   const general = needed.filter((need) => !storages.includes(need))
   // A role on a storage replaces the inherited one.
@@ -34,7 +34,7 @@ export function grantCommands(needed: readonly PathPrivileges[], role: string, g
   return [...roleCommands(general, role, grantee), ...storageCommands]
 }
 
-function roleCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly string[] {
+function roleCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly Advice[] {
   const paths = needed.map(({path}) => path)
   const privileges = byPath(needed.flatMap((need) => need.privileges.map((privilege) => `/ ${privilege}`)))
   return privileges.flatMap((all) => [
@@ -54,7 +54,7 @@ export function grantOf(
   held: readonly string[],
   roles: readonly Role[],
   grantee: Grantee,
-): string {
+): Advice {
   const kept = held.filter((privilege) => countsOn(path, privilege))
   const fits = ({privileges}: Role): boolean =>
     kept.every((privilege) => privileges.includes(privilege)) &&
@@ -63,7 +63,7 @@ export function grantOf(
   if (smallest !== undefined && smallest.id !== 'Administrator') return grantRole(path, smallest.id, grantee)
   const [privilege = ''] = missing
   const name = privilege.replaceAll('.', '-')
-  return `${createRole(name, [...kept, privilege].toSorted())} && ${grantRole(path, name, grantee)}`
+  return inSequence(createRole(name, [...kept, privilege].toSorted()), grantRole(path, name, grantee))
 }
 
 /** The privileges that have an effect below each top-level ACL path. On unlisted paths, every privilege does. */

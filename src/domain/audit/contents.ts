@@ -1,12 +1,13 @@
 /** Question 3: is everything in the backup? */
-import {excludedDisks, nodeFolders, withBackup} from '../backup/coverage.js'
+import {excludedDisks, nodeFolders} from '../backup/coverage.js'
 import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
-import {topicOf, type GuestType} from '../guest.js'
+import {topicOf, type Guest, type GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {shellWord} from '../text/shell-words.js'
+import {homelab, inSequence, joinProse, prose} from '../text/advice.js'
 import {workingJobs} from './coverage.js'
 import {newestGood, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
@@ -34,13 +35,13 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
   const keys = disks.filter(({kind}) => kind !== 'unused').map(({key}) => key)
   if (keys.length > 0 && savedDisks(type, config).length === 0) {
     const reason = `backups contain no disk, because the backup option is off for ${keys.join(', ')}`
-    return [problem('no-disks', reason, includeDisks(type, config, keys))]
+    return [problem('no-disks', reason, includeDisks(guest, config, keys))]
   }
 
   const hasGap = backups.some(({unreadable}) => unreadable !== undefined && isOutcomeUnknown(unreadable))
   const unchecked = hasGap ? [warning('not-checked', 'the disks in earlier backups cannot be read')] : []
   return disks.flatMap((disk) => {
-    const fault = leftOutFault(type, config, disk)
+    const fault = leftOutFault(guest, config, disk)
     const isRemembered = fault.paths?.some((path) => service?.droppedDisks.includes(path))
     if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved)))
       return asDroppedOut(fault, guest.vmid, service !== undefined)
@@ -48,14 +49,14 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
   })
 }
 
-function leftOutFault(type: GuestType, config: GuestConfig, {key, kind, volume}: DiskLine): Fault {
+function leftOutFault(guest: Guest, config: GuestConfig, {key, kind, volume}: DiskLine): Fault {
   // The next detached disk can get the same key, so the volume names this one.
   if (kind === 'unused')
     return warning('disk-excluded', 'backups leave out detached disks', {
       advice: 'Attach it again if you need its data.',
       paths: [volume],
     })
-  const remedy = includeDisks(type, config, [key])
+  const remedy = includeDisks(guest, config, [key])
   return warning('disk-excluded', 'backups leave out disks whose backup option is off', {...remedy, paths: [key]})
 }
 
@@ -64,11 +65,11 @@ function asDroppedOut(fault: Fault, vmid: number, isService: boolean): Fault {
   const rule = ignoreRuleText(ruleFor(fault, String(vmid)))
   const advice = [
     'This disk was in earlier backups.',
-    fault.advice ?? [],
+    fault.advice,
     // The autopilot has a command for that.
-    isService ? [] : `If this is intended, ignore ${shellWord(rule)}.`,
+    !isService && `If this is intended, ignore ${shellWord(rule)}.`,
   ]
-  return {...fault, severity: 'problem', cause: rule, advice: advice.flat().join(' ')}
+  return {...fault, severity: 'problem', cause: rule, advice: joinProse(advice, ' ')}
 }
 
 /** The guest's disks that are detached, or whose backup option is off. */
@@ -91,14 +92,20 @@ export function wasSaved(type: GuestType, config: GuestConfig, disk: DiskLine, s
   })
 }
 
-function includeDisks(type: GuestType, config: GuestConfig, keys: readonly string[]): Pick<Fault, 'advice' | 'fix'> {
+function includeDisks(
+  {type, vmid}: Guest,
+  config: GuestConfig,
+  keys: readonly string[],
+): Pick<Fault, 'advice' | 'fix'> {
   // Only root may change a physical disk, and its image could fill the backup storage.
   const virtual = keys.filter((key) => !readDisk(type, key, String(config[key])).volume.startsWith('/dev/'))
-  if (virtual.length === 0) return {advice: 'Back up the files on physical disks from inside the VM.'}
-  const settings = virtual.map((key) => `${key}=${withBackup(String(config[key]))}`)
+  const [first, ...others] = virtual
+  if (first === undefined) return {advice: 'Back up the files on physical disks from inside the VM.'}
+  const include = (guest: string, key: string) => homelab`proxmox ${topicOf(type)} disk set ${guest} ${key} --backup`
   return {
     advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
-    fix: (guests) => [topicOf(type), 'set', ...guests, ...settings],
+    // The command takes one guest. With the VMID as the default, `findingsOf` does not merge the faults of several.
+    fix: ([guest = String(vmid)]) => inSequence(include(guest, first), ...others.map((key) => include(guest, key))),
   }
 }
 
@@ -142,7 +149,7 @@ function excludedPathFaults({guest}: GuestFacts, facts: AuditFacts): Fault[] {
 }
 
 function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): Fault[] {
-  const advice = 'Back up these files separately, for example with "homelab autopilot add folder".'
+  const advice = prose`Back up these files separately, for example with "${homelab`autopilot add folder`}".`
   const folderFault = (path: string) =>
     warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [path]})
   const mounts = disksIn(guest.type, config)

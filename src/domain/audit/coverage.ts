@@ -4,8 +4,9 @@ import type {Guest} from '../guest.js'
 import {guestsOfJob, type BackupJob} from '../job/job.js'
 import {nextDue, runsMoreOften} from '../job/last-run.js'
 import {DAY_MS} from '../time/duration.js'
+import {homelab} from '../text/advice.js'
 import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFacts, type GuestFacts} from './facts.js'
-import {changeJob, problem, warning, type Fault} from './finding.js'
+import {problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {safeStorage, scheduleBackups} from './remedies.js'
 import {isAsleep, savedBeforeSleep} from './sleeping.js'
@@ -71,7 +72,7 @@ function disabledJobFaults(guest: Guest, scheduled: readonly AuditedJob[], facts
     .map((job) =>
       warning('job-disabled', `job ${job.id} is disabled, and the enabled jobs run less often`, {
         advice: 'Enable the job, or delete it if it is no longer needed.',
-        fix: changeJob(job, '--enable'),
+        fix: () => homelab`proxmox job set ${job.id} --enable`,
       }),
     )
 }
@@ -96,14 +97,19 @@ export function jobFaults({guests, jobs = [], seesAllGuests}: ClusterFacts): Fau
     .flatMap((job) => {
       if (!guests.some((guest) => selects(job, guest))) {
         const cause = job.pool === undefined ? '' : `, because pool ${job.pool} is empty or was deleted`
-        const remedy = {advice: 'Add guests to the job, or disable it.', fix: changeJob(job, '--disable')}
+        const remedy = {
+          advice: 'Add guests to the job, or disable it.',
+          fix: () => homelab`proxmox job set ${job.id} --disable`,
+        }
         return warning('job-empty', `job ${job.id} backs up nothing${cause}`, remedy)
       }
 
       const deleted = job.vmids?.filter((vmid) => !guests.some((guest) => guest.vmid === vmid)) ?? []
       if (deleted.length === 0) return []
       const reason = `every run of job ${job.id} reports an error, because no guest has VMID ${deleted.join(' or ')}`
-      return warning('job-lists-deleted-guest', reason, {fix: changeJob(job, '--remove', deleted.join(','))})
+      return warning('job-lists-deleted-guest', reason, {
+        fix: () => homelab`proxmox job set ${job.id} --remove ${deleted.join(',')}`,
+      })
     })
 }
 
@@ -123,15 +129,20 @@ function idleJobOf(guest: Guest, jobs: readonly AuditedJob[]): AuditedJob | unde
 }
 
 function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
-  if (!job.enabled) return problem('job-disabled', `job ${job.id} is disabled`, {fix: changeJob(job, '--enable')})
+  if (!job.enabled)
+    return problem('job-disabled', `job ${job.id} is disabled`, {
+      fix: () => homelab`proxmox job set ${job.id} --enable`,
+    })
   if (!isEverDue(job, facts)) {
     const reason = `the schedule "${job.schedule ?? ''}" of job ${job.id} has no future run`
-    return problem('job-never-due', reason, {fix: changeJob(job, '--schedule', '02:00')})
+    return problem('job-never-due', reason, {fix: () => homelab`proxmox job set ${job.id} --schedule 02:00`})
   }
 
   const storage = storageNamed(facts, job.storage)
   const worksEverywhere = storage?.enabled === true && storage.nodes === undefined
-  const remedy = worksEverywhere ? {fix: changeJob(job, '--unset', 'node')} : scheduleBackups(guest, facts)
+  const remedy = worksEverywhere
+    ? {fix: () => homelab`proxmox job set ${job.id} --unset node`}
+    : scheduleBackups(guest, facts)
   return problem('job-on-other-node', `job ${job.id} runs only on ${job.node}, not on ${guest.node}`, remedy)
 }
 
@@ -140,7 +151,7 @@ function wakeUpFault(job: AuditedJob, facts: AuditFacts): Fault | undefined {
   if (job.hasHook === true || !isAsleep(job, facts)) return undefined
   return warning('job-storage-unusable', `storage ${job.storage} was disabled after the last run of job ${job.id}`, {
     advice: 'The next run will fail, unless another program enables the storage for it.',
-    fix: () => ['storage', 'enable', job.storage],
+    fix: () => homelab`proxmox storage enable ${job.storage}`,
   })
 }
 
@@ -153,12 +164,17 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
   if (storage === undefined) {
     if (!facts.seesAllStorages) return warning('not-checked', `storage ${job.storage} is not visible to this login`)
     const other = safeStorage(guestsOfJob(job, facts.guests), facts)
-    return unusable('does not exist', other === undefined ? undefined : changeJob(job, '--storage', other))
+    return unusable(
+      'does not exist',
+      other === undefined ? undefined : () => homelab`proxmox job set ${job.id} --storage ${other}`,
+    )
   }
 
   const {content, enabled, nodes, shared} = storage
-  const set = (flag: string, values: readonly string[]) => () => ['storage', 'set', job.storage, flag, values.join(',')]
-  if (!enabled && !isAsleep(job, facts)) return unusable('is disabled', () => ['storage', 'enable', job.storage])
+  const set = (flag: string, values: readonly string[]) => () =>
+    homelab`proxmox storage set ${job.storage} ${flag} ${values.join(',')}`
+  if (!enabled && !isAsleep(job, facts))
+    return unusable('is disabled', () => homelab`proxmox storage enable ${job.storage}`)
   if (!content.includes('backup')) return unusable('does not accept backups', set('--content', [...content, 'backup']))
   if (nodes === undefined || nodes.includes(guest.node)) return undefined
   const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(

@@ -3,14 +3,14 @@ import type {Finding, Severity} from '../finding.js'
 import {groupBy} from '../group-by.js'
 import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
 import {shortList} from '../text/lines.js'
-import {shellLine} from '../text/shell-words.js'
+import {homelab, inSequence, type Advice, type Prose} from '../text/advice.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
 import {sharedReason} from './shared-reason.js'
 
 const MAX_NAMES = 4
 
-/** Returns the words after `homelab proxmox` that fix a fault for these guests. */
-export type Fix = (guests: readonly string[]) => readonly string[]
+/** Returns the command that fixes a fault for these guests. */
+export type Fix = (guests: readonly string[]) => Advice
 
 /** The result of one rule for one guest or job. Faults with the same code, severity, reason and fix have one cause. */
 export interface Fault {
@@ -24,7 +24,7 @@ export interface Fault {
   readonly paths?: readonly string[]
   /** The volume ID, if the fault concerns one backup. The same reason for a later backup is another event. */
   readonly volume?: string
-  readonly advice?: string | undefined
+  readonly advice?: Prose | undefined
   readonly fix?: Fix | undefined
   /** A second command, which runs if `fix` succeeds. */
   readonly followUp?: Fix | undefined
@@ -53,11 +53,7 @@ export function warning(code: AuditCode, reason: string, remedy: Remedy = {}): F
 }
 
 export function backUpNow(storage: string): Fix {
-  return (guests) => ['backup', 'run', ...guests, '--storage', storage]
-}
-
-export function changeJob({id}: {readonly id: string}, ...flags: readonly string[]): Fix {
-  return () => ['job', 'set', id, ...flags]
+  return (guests) => homelab`proxmox backup run ${guests} --storage ${storage}`
 }
 
 /**
@@ -73,7 +69,7 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
     const reason = sharedReason(group)
     const guests = [...new Set(group.flatMap(({guest}) => guest ?? []))]
     const names = guests.map((guest) => guestArgumentFor(guest, all))
-    const commands = [fix, followUp].flatMap((step) => (step ? shellLine(['homelab', 'proxmox', ...step(names)]) : []))
+    const command = fix?.(names)
     return defined({
       code,
       severity,
@@ -82,7 +78,7 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
       message: guests.length === 0 ? reason : `${namesOf(guests)}: ${reason}`,
       reason,
       advice,
-      fix: fix && commands.join(' && '),
+      fix: command && followUp ? inSequence(command, followUp(names)) : command,
     })
   })
   return findings.sort((a, b) => rankOf(a) - rankOf(b) || AUDIT_CODES.indexOf(a.code) - AUDIT_CODES.indexOf(b.code))

@@ -2,11 +2,12 @@
 import type {Backup} from '../backup/backup.js'
 import {groupBy} from '../group-by.js'
 import {formatSize} from '../text/size.js'
+import {homelab, prose} from '../text/advice.js'
 import {isInFuture} from '../time/clock.js'
 import {DAY_MS} from '../time/duration.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, timeOf, type AuditFacts, type GuestFacts, type InspectedBackup} from './facts.js'
-import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
+import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {madeElsewhere} from './lifetime.js'
 import {hasOtherKey, storagesInUse} from './survival.js'
 
@@ -57,7 +58,7 @@ function foreignFault(
     `${storage} has backups of an earlier guest with this VMID, which new backups will replace`,
     {
       advice: 'Protect the last one if you still need it.',
-      fix: () => ['backup', 'protect', newest.volume],
+      fix: () => homelab`proxmox backup protect ${newest.volume}`,
     },
   )
 }
@@ -111,7 +112,7 @@ function sizeFault({format, sizeBytes, storage, volume}: Backup, older: readonly
   const usual = sizes.sort((a, b) => a - b)[Math.floor(sizes.length / 2)] ?? 0
   if (sizeBytes >= usual / 2) return undefined
   const reason = `the newest backup on ${storage} has ${formatSize(sizeBytes)} instead of the usual ${formatSize(usual)}`
-  const advice = 'Unless you deleted data on purpose, protect an older backup, and run "homelab proxmox backup test".'
+  const advice = prose`Unless you deleted data on purpose, protect an older backup, and run "${homelab`proxmox backup test`}".`
   return (sizeBytes < usual / 10 ? problem : warning)('backup-shrank', reason, {advice, volume})
 }
 
@@ -123,7 +124,7 @@ function checksumFault({storage, volume}: Backup, {guest}: GuestFacts, facts: Au
   )
   const reason = `the newest backup on ${storage} is uncompressed, so it has no checksum that would reveal damage`
   return warning('no-checksum', reason, {
-    fix: job === undefined ? backUpNow(storage) : changeJob(job, '--compress', 'zstd'),
+    fix: job === undefined ? backUpNow(storage) : () => homelab`proxmox job set ${job.id} --compress zstd`,
   })
 }
 

@@ -1,5 +1,6 @@
 import {topicOf} from '../guest.js'
 import {DAY_MS} from '../time/duration.js'
+import {homelab} from '../text/advice.js'
 import type {AuditFacts} from './facts.js'
 import {warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
@@ -15,7 +16,7 @@ export function leftoverFaults(facts: AuditFacts): Fault[] {
     .map((guest) => {
       const fault = warning('test-guest-left', 'left over from a restore test for more than a day', {
         advice: 'It takes up space, and jobs for all guests back it up.',
-        fix: (guests) => [topicOf(guest.type), 'delete', ...guests, '--force'],
+        fix: (guests) => homelab`proxmox ${topicOf(guest.type)} delete ${guests} --force`,
       })
       return {...fault, guest}
     })

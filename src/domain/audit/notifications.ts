@@ -1,9 +1,10 @@
 /** Question 6: would anybody hear of a failure? */
 import type {BackupJob} from '../job/job.js'
 import {hasKnownMode, reportsFailures, usesLegacyMail, type NotificationSetup} from '../job/notifications.js'
+import {homelab} from '../text/advice.js'
 import {enabledJobs} from './coverage.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
-import {changeJob, warning, type Fault} from './finding.js'
+import {warning, type Fault} from './finding.js'
 
 const ROUTE_ERRORS =
   'Under Datacenter > Notifications, route errors to a target that reaches you. The default target needs an email address for root@pam.'
@@ -17,7 +18,7 @@ function faultOf(job: BackupJob, node: string, setup: NotificationSetup | undefi
   const notificationMode = 'notification-system'
   const systemReports = setup !== undefined && reportsFailures({...job, notificationMode}, node, setup) === true
   const remedyOr = (advice: string) =>
-    systemReports ? {fix: changeJob(job, '--notification-mode', notificationMode)} : {advice}
+    systemReports ? {fix: () => homelab`proxmox job set ${job.id} --notification-mode ${notificationMode}`} : {advice}
 
   if (job.notificationMode === 'none') {
     const remedy = remedyOr(`Choose another notification mode for the job. ${ROUTE_ERRORS}`)

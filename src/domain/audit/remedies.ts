@@ -1,6 +1,7 @@
 /** Chooses the storages and jobs that fixes suggest. */
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
+import {homelab} from '../text/advice.js'
 import {storageNamed, type AuditFacts} from './facts.js'
 import {backUpNow, type Fault} from './finding.js'
 
@@ -36,7 +37,10 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
       enabled && nextRunAt !== undefined && vmids !== undefined && node === guest.node && isSafe(storage, guest, facts),
   )
   if (job !== undefined)
-    return {fix: (guests) => ['job', 'set', job.id, '--add', guests.join(',')], followUp: backUpNow(job.storage)}
+    return {
+      fix: (guests) => homelab`proxmox job set ${job.id} --add ${guests.join(',')}`,
+      followUp: backUpNow(job.storage),
+    }
 
   const storage = safeStorage([guest], facts)
   if (storage === undefined)
@@ -44,12 +48,12 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
       advice:
         'Give the node a storage on another machine, such as a NAS or a Proxmox Backup Server, and create a job for it.',
     }
-  const options = ['--storage', storage, '--schedule', '02:00', ...SUGGESTED_RETENTION]
   // A job for all guests also covers those that are created later.
   const isAll = (guests: readonly string[]) =>
     facts.seesAllGuests && guests.length === facts.guests.filter(({template}) => !template).length
   return {
-    fix: (guests) => ['job', 'create', ...(isAll(guests) ? ['--all'] : guests), ...options],
+    fix: (guests) =>
+      homelab`proxmox job create ${isAll(guests) ? ['--all'] : guests} --storage ${storage} --schedule 02:00 ${SUGGESTED_RETENTION}`,
     followUp: backUpNow(storage),
   }
 }

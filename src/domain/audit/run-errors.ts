@@ -3,7 +3,7 @@ import {FREEZE_FAILURE} from '../backup/log.js'
 import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../backup/tmpdir.js'
 import type {BackupTask} from '../job/last-run.js'
 import {withoutArguments} from '../text/failed-command.js'
-import {shellLine} from '../text/shell-words.js'
+import {homelab, prose} from '../text/advice.js'
 import {warning, type Fault} from './finding.js'
 import {maskNumbers} from './shared-reason.js'
 
@@ -51,12 +51,12 @@ function taskErrors({exitStatus = NO_RESULT, log}: BackupTask): readonly string[
 }
 
 function quoting(fault: Fault, {upid}: BackupTask, lines: readonly string[], causes = lines): Fault {
-  const fullLog = `Full log: ${shellLine(['homelab', 'proxmox', 'task', 'log', upid])}`
+  const fullLog = prose`Full log: ${homelab`proxmox task log ${upid}`}`
   return {
     ...fault,
     reason: `${fault.reason}: ${joined(lines)}`,
     cause: `${fault.reason}: ${maskNumbers(joined(causes))}`,
-    advice: fault.advice === undefined ? fullLog : `${fault.advice} ${fullLog}`,
+    advice: fault.advice === undefined ? fullLog : prose`${fault.advice} ${fullLog}`,
   }
 }
 

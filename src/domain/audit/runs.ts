@@ -8,10 +8,11 @@ import {zonedText} from '../time/zoned-run.js'
 import type {AuditCode} from './codes.js'
 import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
 import {newestGood, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
-import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
+import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {finishedBackupFaults, withRunErrors} from './run-errors.js'
 import {isAsleep, listingFailure, savedBeforeSleep} from './sleeping.js'
+import {homelab, prose, runOn} from '../text/advice.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
@@ -57,7 +58,7 @@ export function scheduleFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const {backups, service} = subject
   if (service?.storage === undefined || backups.some(({storage}) => storage === service.storage)) return []
   if (!canWaitForFirstBackup(subject, facts)) return []
-  const advice = 'To make it now, run "homelab autopilot backup run".'
+  const advice = prose`To make it now, run "${homelab`autopilot backup run`}".`
   return [warning('first-backup-pending', 'the autopilot has not made its first backup yet', {advice})]
 }
 
@@ -96,7 +97,7 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
     const reason = `a backup task on ${stuck.node} has been running since ${localTime(stuck, history)}, and blocks all later backups`
     const report = isOverdue(context, Math.max(backupMs, startOf(stuck)), facts) ? problem : warning
     const advice = 'Stop the task if its log shows no progress.'
-    return [report('run-stuck', reason, {advice, fix: () => ['task', 'stop', stuck.upid]})]
+    return [report('run-stuck', reason, {advice, fix: () => homelab`proxmox task stop ${stuck.upid}`})]
   }
 
   const failed = run && failedBackup(context, run, facts)
@@ -231,7 +232,7 @@ function catchUp(job: AuditedJob): Pick<Fault, 'advice' | 'fix'> {
   if (job.repeatMissed === true) return {advice: 'Check that the service pvescheduler runs on the node.'}
   return {
     advice: 'If the node is off at that time, let the job catch up when it starts.',
-    fix: changeJob(job, '--repeat-missed'),
+    fix: () => homelab`proxmox job set ${job.id} --repeat-missed`,
   }
 }
 
@@ -254,10 +255,11 @@ function hasStaleLock({lock, vmid}: Guest, {tasks}: NodeHistory): boolean {
 
 /** The API cannot unlock a container. */
 function unlock({type}: Guest): Pick<Fault, 'advice' | 'fix'> {
-  if (type === 'lxc') return {advice: `Run "pct unlock VMID" on the container's node.`, fix: undefined}
+  if (type === 'lxc')
+    return {advice: prose`Run "${runOn('node')`pct unlock VMID`}" on the container's node.`, fix: undefined}
   return {
-    advice: `The fix needs a password login as root@pam. Otherwise, run "qm unlock VMID" on the VM's node.`,
-    fix: (guests) => ['vm', 'unlock', ...guests],
+    advice: prose`The fix needs a password login as root@pam. Otherwise, run "${runOn('node')`qm unlock VMID`}" on the VM's node.`,
+    fix: (guests) => homelab`proxmox vm unlock ${guests}`,
   }
 }
 

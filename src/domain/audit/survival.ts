@@ -3,10 +3,11 @@ import type {Backup} from '../backup/backup.js'
 import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
+import {homelab} from '../text/advice.js'
 import {savedDisks} from './contents.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
-import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
+import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
 
 /** On ZFS, the size of the root file system changes slightly between two requests. */
@@ -171,7 +172,7 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
         'keeps-one-backup',
         `job ${job.id} keeps one backup, so the next run after any damage replaces the last good one`,
         {
-          fix: changeJob(job, ...SUGGESTED_RETENTION),
+          fix: () => homelab`proxmox job set ${job.id} ${SUGGESTED_RETENTION}`,
         },
       ),
     )

@@ -5,6 +5,7 @@ import {failedUnitsWarning} from '../restore-test/units.js'
 import {timeOf, type AuditFacts, type GuestFacts} from './facts.js'
 import {problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
+import {homelab, prose} from '../text/advice.js'
 
 export interface LastTest extends Pick<RecordedTest, 'reason' | 'testedAt'> {
   readonly result: Exclude<RecordedTest['result'], 'skipped'>
@@ -53,7 +54,7 @@ function failedTestFaults(test: RecordedTest | undefined): Fault[] {
     : `a backup failed its test, and no later one has passed: ${test.reason}`
   return [
     problem('test-failed', reason, {
-      advice: `${advice} with "homelab proxmox backup test".`,
+      advice: prose`${advice} with "${homelab`proxmox backup test`}".`,
       volume: test.backup.volume,
     }),
   ]

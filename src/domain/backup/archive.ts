@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../failure.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** Storage types that keep backups as files. */
 export const FILE_STORAGES: ReadonlySet<string> = new Set(['btrfs', 'cephfs', 'cifs', 'dir', 'glusterfs', 'nfs'])
@@ -15,7 +16,7 @@ export function nameOf(volume: string): string {
 /** The refusal to download from or upload to a Proxmox Backup Server. */
 export function noArchivesOn(storage: string): Failure {
   return failure('not-supported', `storage ${storage} is a Proxmox Backup Server, which has no archive files`, {
-    hint: 'To move a guest, add the same datastore to both servers, with its namespace and encryption key if it has them, and restore from it: homelab proxmox storage add pbs NAME --server HOST --datastore DATASTORE --username USER',
+    hint: prose`To move a guest, add the same datastore to both servers, with its namespace and encryption key if it has them, and restore from it: ${homelab`proxmox storage add pbs NAME --server HOST --datastore DATASTORE --username USER`}`,
     details: {storage},
   })
 }

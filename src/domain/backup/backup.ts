@@ -1,9 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
-import {shellWord} from '../text/shell-words.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {groupBy} from '../group-by.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** A backup of a guest on a storage. */
 export interface Backup {
@@ -102,7 +102,7 @@ export function parseBackupAddress(text: string): Result<BackupAddress, Failure>
   const [, guest, which] = /^([^\s:/@]+)@(\S+)$/.exec(text) ?? []
   if (guest !== undefined && which !== undefined && isMoment(which)) return ok({guest, which})
   return fail('usage', `invalid backup "${text}"`, {
-    hint: 'Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: homelab proxmox backup list',
+    hint: prose`Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: ${homelab`proxmox backup list`}`,
     details: {field: 'backup', value: text},
   })
 }
@@ -111,7 +111,7 @@ export function parseBackupAddress(text: string): Result<BackupAddress, Failure>
 export function requireExplicitBackup(text: string): Result<void, Failure> {
   if (!isGuestAlone(text)) return ok(undefined)
   return fail('usage', `"${text}" does not say which backup to delete`, {
-    hint: `Use a volume, or add @latest, @oldest or @2026-01-31. To list them: homelab proxmox backup list ${shellWord(text)}`,
+    hint: prose`Use a volume, or add @latest, @oldest or @2026-01-31. To list them: ${homelab`proxmox backup list ${text}`}`,
     details: {field: 'backup', value: text},
   })
 }
@@ -160,7 +160,7 @@ export function noBackup(guest: string, copies: readonly Backup[] = []): Failure
   const [copy] = [...copies].sort(newestFirst)
   const hint =
     copy === undefined
-      ? `${seeBackups()}. To back it up now: homelab proxmox backup run ${shellWord(guest)}`
+      ? prose`${seeBackups()}. To back it up now: ${homelab`proxmox backup run ${guest}`}`
       : `There are only safety copies, which have to be restored by volume. The newest one: ${copy.volume}`
   return failure('not-found', `no backup of "${guest}" found`, {
     hint,
@@ -168,8 +168,8 @@ export function noBackup(guest: string, copies: readonly Backup[] = []): Failure
   })
 }
 
-function seeBackups(): string {
-  return 'To list all backups: homelab proxmox backup list'
+function seeBackups(): Prose {
+  return prose`To list all backups: ${homelab`proxmox backup list`}`
 }
 
 /** Names the guest of a backup, e.g. `VM 101` or `container 200`. The guest may have been deleted. */

@@ -80,8 +80,3 @@ export function isUsable({
     !(format?.startsWith('pbs-') === true && sizeBytes !== undefined && sizeBytes <= 1)
   )
 }
-
-/** Rewrites a Proxmox disk option so that the disk is included in backups. */
-export function withBackup(value: string): string {
-  return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
-}

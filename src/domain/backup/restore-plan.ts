@@ -10,6 +10,7 @@ import {naturalOrder} from '../text/natural-order.js'
 import {netValue, parseNetSpec} from '../device/net-spec.js'
 import type {GuestNeeds} from '../placement/facts.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {homelab, prose, runOn} from '../text/advice.js'
 import {GIB, MIB} from '../units.js'
 import {passedThroughDisks} from './root-settings.js'
 import type {SavedConfig} from './saved-config.js'
@@ -218,7 +219,7 @@ function vmDisks(disks: readonly DiskLine[], {mayMoveDisks, storage}: RestoreTar
       'not-supported',
       'Proxmox VE can only restore all disks of a VM to one storage, or each to its original one',
       {
-        hint: `Use one storage, and move disks afterwards: homelab proxmox vm disk move. Original storages: ${saved.map(({key, storage: on}) => `${key} on ${on}`).join(', ')}`,
+        hint: prose`Use one storage, and move disks afterwards: ${homelab`proxmox vm disk move`}. Original storages: ${saved.map(({key, storage: on}) => `${key} on ${on}`).join(', ')}`,
         details: {field: 'storage', disks: saved.map(({key, storage: on}) => ({key, storage: on}))},
       },
     )
@@ -348,7 +349,7 @@ function memoryOf(values: Readonly<Record<string, string>>): number {
 
 function unknownSize(key: string, volume: string): Failure {
   return failure('refused', `unknown size of ${key} (${volume}) in the backup`, {
-    hint: 'Restore the container on the node, where you can set the size: pct restore',
+    hint: prose`Restore the container on the node, where you can set the size: ${runOn('node')`pct restore`}`,
     details: {reason: 'no-size', key, volume},
   })
 }

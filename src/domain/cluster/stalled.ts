@@ -1,6 +1,6 @@
 import {failure, type Failure} from '../failure.js'
 import type {StorageDefinition} from '../storage/definition.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 import type {ClusterResources} from './resources.js'
 
 /** Decides whether a stalled node is asked about a storage that may hang. By default, the storage is skipped. */
@@ -24,12 +24,16 @@ export function mayHang({options, shared, type}: StorageDefinition): boolean {
 }
 
 /**
- * The failure of a listing that was not sent. Its message has the command, because many callers print it as a warning.
- * @param command asks the storage whose name follows it
+ * The failure of a listing that was not sent. A warning about it must include its hint.
+ * @param command asks the storage by its name
  */
-export function skippedStorage(node: string, storage: string, command = 'storage content'): Failure {
-  const advice = `If it works, ask it with: homelab proxmox ${command} ${shellWord(storage)}`
-  return failure('unreachable', `skipped storage ${storage}: ${stallReason(node)}. ${advice}`, {
+export function skippedStorage(
+  node: string,
+  storage: string,
+  command = homelab`proxmox storage content ${storage}`,
+): Failure {
+  return failure('unreachable', `skipped storage ${storage}: ${stallReason(node)}`, {
+    hint: prose`If it works, ask it with: ${command}`,
     details: {reason: 'storage-skipped', node, storage},
   })
 }
@@ -37,6 +41,11 @@ export function skippedStorage(node: string, storage: string, command = 'storage
 /** True for a failure of `skippedStorage`. */
 export function wasSkipped({details}: Failure): boolean {
   return details?.['reason'] === 'storage-skipped'
+}
+
+/** The warning about a failed listing. For a skipped storage, it includes the command that asks it anyway. */
+export function listingWarning(failed: Failure): Prose {
+  return sentences(failed.message, wasSkipped(failed) && failed.hint)
 }
 
 /** True if a storage must not be chosen as the target of a file, because its listings would be skipped. */

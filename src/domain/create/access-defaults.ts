@@ -2,6 +2,8 @@ import {cloudInitDrive, encodeSshKeys} from '../guest-config/cloud-init.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import {cardsOf} from '../guest/address.js'
 import {parsePropertyString} from '../text/property-string.js'
+import {homelab, mapCommands, type Advice, type Prose} from '../text/advice.js'
+import type {Token} from '../text/command-line.js'
 import type {UserData} from '../guest-config/user-data.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -12,10 +14,10 @@ export type DefaultKey = 'declined' | 'missing' | {readonly file: string; readon
 /** What a new guest gets so that its owner can reach it and log in. */
 export interface AccessDefaults {
   readonly options: GuestOptions
-  /** The same options as flags of `vm cloudinit set`. */
-  readonly flags: readonly string[]
+  /** The same options as arguments of `vm cloudinit set`. */
+  readonly flags: readonly Token[]
   readonly notes: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 export const NO_DEFAULTS: AccessDefaults = {options: {}, flags: [], notes: [], warnings: []}
@@ -56,7 +58,8 @@ export function loginDefaults(key: DefaultKey, hasPassword = false): AccessDefau
 
   return {
     options: {'ssh-public-keys': key.keys.join('\n')},
-    flags: [`--ssh-key ${key.file}`],
+    // The shell has to expand the `~`. The name is one of OpenSSH's defaults, so it needs no quotes.
+    flags: ['--ssh-key', {syntax: key.file}],
     notes: [`using the SSH key ${key.file} (change with --ssh-key or --no-ssh-key)`],
     warnings: [],
   }
@@ -82,8 +85,11 @@ export function cloneDefaults(key: DefaultKey | undefined, inherited: Config, re
 }
 
 /** The command that sets the defaults in an existing VM. */
-export function defaultsCommand(vm: number | string, {flags}: AccessDefaults): string {
-  return `homelab proxmox vm cloudinit set ${vm} ${flags.join(' ')}`
+export function defaultsCommand(vm: number | string, {flags}: AccessDefaults): Advice {
+  return mapCommands(homelab`proxmox vm cloudinit set ${vm}`, (line) => ({
+    ...line,
+    commands: line.commands.map((words) => [...words, ...flags]),
+  }))
 }
 
 function vmLoginDefaults(key: DefaultKey, hasPassword: boolean): AccessDefaults {
@@ -102,7 +108,7 @@ function networkDefaults(config: Config): AccessDefaults {
   if (first === undefined || isConfigured) return NO_DEFAULTS
   return {
     options: {[first.option]: 'ip=dhcp'},
-    flags: [`--ip ${first.net}=dhcp`],
+    flags: ['--ip', `${first.net}=dhcp`],
     notes: ['using DHCP (change with --ip)'],
     warnings: [],
   }

@@ -6,6 +6,7 @@ import {isDiskKey} from '../guest-config/keys.js'
 import {holdsDisksOf} from '../storage/storage.js'
 import {nodeNotFound} from '../node/node.js'
 import {attachedSeed} from '../guest-config/seed-volume.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** Everything that decides whether a clone is possible. */
 export interface CloneFacts {
@@ -33,13 +34,13 @@ function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFac
   const seed = attachedSeed(config)
   if (seed !== undefined) {
     return refused('has-seed', `${label} still has its seed image, so a clone would get its identity and secrets`, {
-      hint: `Restore its cloud-init drive first: homelab proxmox vm config set ${source.vmid} ${seed.key}=STORAGE:cloudinit`,
+      hint: prose`Restore its cloud-init drive first: ${homelab`proxmox vm config set ${source.vmid} ${seed.key}=STORAGE:cloudinit`}`,
     })
   }
 
   if (linked && !source.template) {
     return refused('not-a-template', `linked clones need a template; ${label} is not one`, {
-      hint: `Leave --linked out, or convert it to a template: homelab proxmox ${tool} template ${source.vmid}`,
+      hint: prose`Leave --linked out, or convert it to a template: ${homelab`proxmox ${tool} template ${source.vmid}`}`,
     })
   }
 
@@ -60,7 +61,7 @@ function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFac
       'conflict',
       `${label} is ${source.status}, and a running container can only be cloned from a snapshot`,
       {
-        hint: `Take a snapshot and clone that with --snapshot, or shut it down first: homelab proxmox lxc shutdown ${source.vmid}`,
+        hint: prose`Take a snapshot and clone that with --snapshot, or shut it down first: ${homelab`proxmox lxc shutdown ${source.vmid}`}`,
         details: {reason: 'is-running', vmid: source.vmid, node: source.node},
       },
     )
@@ -71,7 +72,7 @@ function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFac
       'conflict',
       `${label} is ${source.status}, and its TPM state can only be copied while it is stopped`,
       {
-        hint: `Shut it down first: homelab proxmox vm shutdown ${source.vmid}`,
+        hint: prose`Shut it down first: ${homelab`proxmox vm shutdown ${source.vmid}`}`,
         details: {reason: 'is-running', vmid: source.vmid, node: source.node},
       },
     )
@@ -85,7 +86,7 @@ function sourceObstacle({config, source}: CloneFacts, {nodes}: ClusterResources)
   const node = nodes.find((entry) => entry.node === source.node)
   if (node?.status === 'offline') {
     return failure('node-offline', `${label} is on ${source.node}, which is offline`, {
-      hint: 'To list the nodes: homelab proxmox node list',
+      hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
       details: {node: source.node},
     })
   }
@@ -93,7 +94,7 @@ function sourceObstacle({config, source}: CloneFacts, {nodes}: ClusterResources)
   // Another clone locks its source container until it is finished; this command waits for that.
   if (config['lock'] !== undefined && !(source.type === 'lxc' && config['lock'] === 'disk')) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
-      hint: `To see running tasks: homelab proxmox task list`,
+      hint: prose`To see running tasks: ${homelab`proxmox task list`}`,
       details: {reason: 'guest-locked', lock: String(config['lock']), vmid: source.vmid, node: source.node},
     })
   }
@@ -122,7 +123,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
   if (node === undefined) return nodeNotFound(target, nodes)
   if (node.status !== 'online') {
     return failure('node-offline', `node ${target} is ${node.status}`, {
-      hint: 'To list the nodes: homelab proxmox node list',
+      hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
       details: {node: target},
     })
   }
@@ -205,7 +206,7 @@ function disksOf({type}: Guest, config: Readonly<Record<string, unknown>>): Disk
 function refused(
   reason: string,
   message: string,
-  {details, hint}: {readonly hint: string; readonly details?: Readonly<Record<string, unknown>>},
+  {details, hint}: {readonly hint: Prose; readonly details?: Readonly<Record<string, unknown>>},
 ): Failure {
   return failure('refused', message, {hint, details: {reason, ...details}})
 }

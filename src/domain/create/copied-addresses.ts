@@ -2,7 +2,7 @@ import {netOptions} from '../device/nics.js'
 import type {GuestType} from '../guest.js'
 import {cardsOf} from '../guest/address.js'
 import {isTrueWord} from '../text/property-string.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, prose, type Advice, type Prose} from '../text/advice.js'
 
 /** A planned clone, or a guest that is restored beside its original. */
 export interface GuestCopy {
@@ -18,8 +18,8 @@ interface CopiedAddress {
   /** In CIDR notation. */
   readonly address: string
   /** The command that makes the address dynamic. */
-  readonly command: string
-  readonly warning: string
+  readonly command: Advice
+  readonly warning: Prose
 }
 
 /** The static IP addresses that a copy inherits on connected NICs. Addresses that are set inside the guest are unknown. */
@@ -28,7 +28,7 @@ export function copiedAddresses({config, name, overrides, type}: GuestCopy): Cop
   const merged = {...config, ...overrides}
   const atBoot = isTrueWord(merged['onboot']) ? ', and starts at boot' : ''
   // A name of only digits would select the guest with that VMID.
-  const target = /^\d+$/.test(name) ? 'VMID' : shellWord(name)
+  const target = /^\d+$/.test(name) ? 'VMID' : name
   const copied: CopiedAddress[] = []
   for (const {addresses, net} of cardsOf(type, merged)) {
     if (isTrueWord(netOptions(type, String(merged[net])).get('link_down'))) continue
@@ -36,9 +36,9 @@ export function copiedAddresses({config, name, overrides, type}: GuestCopy): Cop
       const [flag, mode] = address.includes(':') ? ['--ip6', 'auto'] : ['--ip', 'dhcp']
       const command =
         type === 'lxc'
-          ? `homelab proxmox lxc nic set ${target} ${net} ${flag} ${mode}`
-          : `homelab proxmox vm cloudinit set ${target} ${flag} ${net}=${mode}`
-      const warning = `${name} inherits the static address ${address}${atBoot}. To change the address: ${command}`
+          ? homelab`proxmox lxc nic set ${target} ${net} ${flag} ${mode}`
+          : homelab`proxmox vm cloudinit set ${target} ${flag} ${net}=${mode}`
+      const warning = prose`${name} inherits the static address ${address}${atBoot}. To change the address: ${command}`
       copied.push({address, command, warning})
     }
   }

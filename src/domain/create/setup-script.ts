@@ -3,6 +3,7 @@ import type {GuestOnNode} from '../guest.js'
 import type {WaitCondition} from '../guest/wait-condition.js'
 import {SCRIPT_ENVIRONMENT} from '../shell/container-environment.js'
 import {namedScript} from '../shell/script-name.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** The script's stdout and stderr, in the container. */
 export const SCRIPT_LOG = '/var/log/homelab-user-data.log'
@@ -57,8 +58,8 @@ export function recordedExitCode(content: string, runId: string): number | undef
 }
 
 /** Tells the user how to read the script's log. */
-export function scriptLogHint({vmid}: GuestOnNode): string {
-  return `See the script's log: homelab proxmox lxc exec ${vmid} -- cat ${SCRIPT_LOG}`
+export function scriptLogHint({vmid}: GuestOnNode): Prose {
+  return prose`See the script's log: ${homelab`proxmox lxc exec ${vmid} -- cat ${SCRIPT_LOG}`}`
 }
 
 /** The address that shows that a container's network is up, preferably IPv4. Empty if no NIC is configured to get one. */

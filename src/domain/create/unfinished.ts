@@ -7,6 +7,7 @@ import type {GuestOptions} from '../guest-config/options.js'
 import type {Unfinished} from '../guest-config/origin.js'
 import {guestLabel, topicOf, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
 import {scriptLogHint} from './setup-script.js'
+import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -58,17 +59,17 @@ export function adoptsVolume(vmid: number, settings: Config): boolean {
 }
 
 /** Tells the user how to finish or remove an unfinished guest. */
-export function finishHint(guest: GuestOnNode & {readonly status?: string}): string {
-  const force = guest.status === 'running' ? ' --force' : ''
-  const removal = `homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid}${force} --yes`
-  return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
+export function finishHint(guest: GuestOnNode & {readonly status?: string}): Prose {
+  const force = guest.status === 'running' ? ['--force'] : []
+  const removal = homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} ${force} --yes`
+  return prose`To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
 /** Tells the user how to start over with a guest whose first boot has failed. */
-export function recreateHint({type, vmid}: GuestOnNode): string {
+export function recreateHint({type, vmid}: GuestOnNode): Prose {
   if (type === 'lxc')
-    return `The script runs only once, so delete the container before you try again: homelab proxmox lxc delete ${vmid} --force`
-  return `cloud-init runs only once, so delete the VM before you try again: homelab proxmox vm delete ${vmid} --force`
+    return prose`The script runs only once, so delete the container before you try again: ${homelab`proxmox lxc delete ${vmid} --force`}`
+  return prose`cloud-init runs only once, so delete the VM before you try again: ${homelab`proxmox vm delete ${vmid} --force`}`
 }
 
 /** Fails with `conflict` if finishing a guest would hide that its user data was not applied. */
@@ -77,13 +78,13 @@ export function checkUserDataResumable(
   {firstBoot}: Unfinished,
   hasUserData: boolean,
 ): Result<void, Failure> {
-  const refuse = (reason: string, hint: string) =>
+  const refuse = (reason: string, hint: Prose) =>
     fail('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node}: ${reason}`, {
       hint,
       details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
     })
   if (firstBoot === 'failed' && guest.type === 'lxc')
-    return refuse('its script failed', `${scriptLogHint(guest)}. ${recreateHint(guest)}`)
+    return refuse('its script failed', sentences(scriptLogHint(guest), recreateHint(guest)))
   if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
   if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
   if (firstBoot !== undefined && !hasUserData)
@@ -98,7 +99,7 @@ export function checkUserDataResumable(
 export function otherSource(guest: GuestOnNode, {template}: Unfinished): Failure {
   const source = template.length === 0 ? 'is not a clone' : `was cloned from ${template.at(-1)}`
   return failure('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node} from this source: it ${source}`, {
-    hint: `Use its original source, or remove it and try again: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`,
+    hint: prose`Use its original source, or remove it and try again: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`}`,
     details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
   })
 }

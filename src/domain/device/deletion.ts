@@ -1,6 +1,7 @@
 import {failure, type Failure} from '../failure.js'
 import {topicOf, guestLabel, type Guest} from '../guest.js'
 import {disksOf, storageOf, type DiskLine} from './disks.js'
+import {homelab, prose, runOn} from '../text/advice.js'
 
 /** A volume that is deleted with its guest. */
 export interface DeletedVolume {
@@ -71,7 +72,7 @@ export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failur
   const details = {vmid, node}
   if (isSet(config['protection'])) {
     return failure('protected', `${label} is protected from being removed`, {
-      hint: `Remove the protection first: homelab proxmox ${tool} config set ${vmid} protection=0`,
+      hint: prose`Remove the protection first: ${homelab`proxmox ${tool} config set ${vmid} protection=0`}`,
       details: {...details, reason: 'guest-protected'},
     })
   }
@@ -79,7 +80,7 @@ export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failur
   const waitsForBackup = request.stopFirst && config['lock'] === 'backup' && facts.isBackupRunning === true
   if (config['lock'] !== undefined && !waitsForBackup) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
-      hint: `To see running tasks: homelab proxmox task list; to remove a stale lock: "${guest.type === 'qemu' ? 'qm' : 'pct'} unlock ${vmid}" on ${node}`,
+      hint: prose`To see running tasks: ${homelab`proxmox task list`}; to remove a stale lock: "${runOn('node', node)`${guest.type === 'qemu' ? 'qm' : 'pct'} unlock ${vmid}`}" on ${node}`,
       details: {...details, reason: 'guest-locked', lock: String(config['lock'])},
     })
   }
@@ -105,7 +106,7 @@ export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failur
 
   if (status !== 'stopped' && !request.stopFirst) {
     return failure('conflict', `${label} is ${status}`, {
-      hint: `Shut it down first (homelab proxmox ${tool} shutdown ${vmid}), or stop it with --force`,
+      hint: prose`Shut it down first (${homelab`proxmox ${tool} shutdown ${vmid}`}), or stop it with --force`,
       details: {...details, reason: 'is-running', status},
     })
   }

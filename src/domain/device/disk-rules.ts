@@ -3,6 +3,7 @@ import {fail, type Failure} from '../failure.js'
 import type {DiskKind, GuestDisk} from './disks.js'
 import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
 import {formatSize, parseSize} from '../text/size.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** Why an operation is not possible with some kinds of disks. */
 type Reasons = Readonly<Partial<Record<DiskKind, string>>>
@@ -84,13 +85,15 @@ export function newSize(
   // Proxmox VE counts in KiB, and rounds up.
   const bytes = Math.ceil(requested / 1024) * 1024
   if (bytes >= oldBytes) return ok({disk, bytes})
-  const command = `homelab proxmox ${topicOf(guest.type)} disk`
   const name = guest.name ?? guest.vmid
+  const smaller = `${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}`
+  const add = homelab`proxmox ${topicOf(guest.type)} disk add ${name} ${smaller}`
+  const remove = homelab`proxmox ${topicOf(guest.type)} disk remove ${name} ${key}`
   return fail(
     'invalid-parameter',
     `${key} of ${guestLabel(guest)} has ${formatSize(oldBytes)} and cannot shrink to ${formatSize(bytes)}`,
     {
-      hint: `Add a smaller disk (${command} add ${name} ${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}), copy the data over inside the ${guestNoun(guest.type)}, then remove this one (${command} remove ${name} ${key})`,
+      hint: prose`Add a smaller disk (${add}), copy the data over inside the ${guestNoun(guest.type)}, then remove this one (${remove})`,
       details: {reason: 'disk-shrink', disk: key, sizeBytes, wantedBytes: bytes},
     },
   )

@@ -6,6 +6,7 @@ import {naturalOrder} from '../text/natural-order.js'
 import {NIC_MODELS, type NetSpec} from './net-spec.js'
 import {splitPropertyString} from '../text/property-string.js'
 import {closest} from '../text/suggest.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** A NIC in the configuration of a VM or container. */
 export interface NicLine {
@@ -118,7 +119,7 @@ export function requireNic(guest: Guest, settings: GuestSettings, key: string): 
 export function freeNic(guest: Guest, settings: GuestSettings): Result<string, Failure> {
   for (let index = 0; index < NICS; index++) if (!hasSetting(settings, `net${index}`)) return ok(`net${index}`)
   return fail('no-capacity', `${guestLabel(guest)} already has ${NICS} NICs, the maximum`, {
-    hint: 'Remove one first: homelab proxmox vm nic remove',
+    hint: prose`Remove one first: ${homelab`proxmox vm nic remove`}`,
   })
 }
 

@@ -4,6 +4,7 @@ import {NOTIFICATIONS_CHECK, type SkippedCheck} from '../audit/facts.js'
 import type {AuditReport} from '../audit/report.js'
 import {defined} from '../defined.js'
 import {failure} from '../failure.js'
+import {sentences} from '../text/advice.js'
 import {notChecked, type Diagnosis} from './finding.js'
 
 export type AuditCheck = 'backups' | 'jobs'
@@ -20,7 +21,7 @@ export function auditFindings(
     if (checkOf(code) !== check) return []
     // The server's error follows the colon. It is printed on its own line.
     const [message = reason, ...cause] = reason.split(': ')
-    const evidence = [cause.join(': '), advice].filter(Boolean).join('. ') || undefined
+    const evidence = sentences(cause.join(': '), advice) || undefined
     return [{code, severity, subject: subject || check, message, ...defined({evidence, fix})}]
   })
   return check === 'backups' ? [...found, ...skippedFindings(skipped)] : found

@@ -1,7 +1,7 @@
 import type {AuditCode} from '../audit/codes.js'
 import type {Failure, FailureKind} from '../failure.js'
 import type {Finding} from '../finding.js'
-import {shellLine, shellWord} from '../text/shell-words.js'
+import {homelab, type Prose} from '../text/advice.js'
 
 /** A fault that the audit knows too has the audit's code. */
 type DoctorCode =
@@ -26,14 +26,9 @@ type DoctorCode =
 export interface Diagnosis extends Finding<DoctorCode> {
   /** The affected part of the subject, such as a service of a node. It tells findings with the same code apart. */
   readonly part?: string
-  readonly evidence?: string
+  readonly evidence?: Prose
   /** True if a check could not run, so some problems may be unreported. */
   readonly unchecked?: true
-}
-
-/** A `homelab proxmox` command line. Quotes all words, because names from the server can contain anything. */
-export function proxmox(...words: readonly string[]): string {
-  return shellLine(['homelab', 'proxmox', ...words])
 }
 
 export interface CheckedDiagnosis extends Diagnosis {
@@ -72,6 +67,6 @@ export function disconnected(url: string, {hint, kind, message}: Failure): Diagn
     unchecked: true,
     message,
     ...(hint !== undefined && {evidence: hint}),
-    ...(NEW_LOGIN.has(kind) && {fix: `homelab auth login ${shellWord(url)}`}),
+    ...(NEW_LOGIN.has(kind) && {fix: homelab`auth login ${url}`}),
   }
 }

@@ -7,7 +7,8 @@ import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
 import {lockMeaning} from '../task/locks.js'
 import {formatSize} from '../text/size.js'
-import {proxmox, type Diagnosis} from './finding.js'
+import {homelab, prose, runOn} from '../text/advice.js'
+import {type Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 import type {StorageOnNode} from './storage-rules.js'
 
@@ -45,7 +46,7 @@ export function lockFindings(
         evidence: lockMeaning(lock),
         fix:
           mayUnlock && refused === undefined
-            ? proxmox('vm', 'unlock', guestArgumentFor(guest, guests))
+            ? homelab`proxmox vm unlock ${guestArgumentFor(guest, guests)}`
             : onNode(guestCommand(guest.type, lock === 'mounted' ? 'unmount' : 'unlock', [guest.vmid]), guest.node),
       },
     ]
@@ -73,7 +74,7 @@ export function snapshotFindings(
               ...rest,
               subject: guestArgumentFor(guest, guests),
               evidence: some.map(({createdAt = 'no date', name}) => `${name} (${createdAt.slice(0, 10)})`).join(', '),
-              fix: proxmox('snapshot', 'delete', guestArgumentFor(guest, guests), ...some.map(({name}) => name)),
+              fix: homelab`proxmox snapshot delete ${guestArgumentFor(guest, guests)} ${some.map(({name}) => name)}`,
             },
           ]
     const count = (some: readonly unknown[]) => (some.length === 1 ? 'snapshot' : `${some.length} snapshots`)
@@ -105,7 +106,7 @@ export function haFindings(
       subject: node,
       message: 'in HA maintenance mode',
       evidence: 'HA starts no guests on it',
-      fix: proxmox('node', 'maintenance', 'off', node),
+      fix: homelab`proxmox node maintenance off ${node}`,
     }))
   const failed = services
     .filter(({state}) => state === 'error' || state === 'fence' || state === 'recovery')
@@ -120,7 +121,7 @@ export function haFindings(
           guest === undefined ? id : guest.name === undefined ? guestLabel(guest) : guestArgumentFor(guest, guests),
         message: state === 'error' ? 'HA has given up on it' : `HA waits for node ${node} (${state})`,
         evidence: `state ${state} on ${node}`,
-        fix: state === 'error' ? proxmox('ha', 'set', String(vmid), '--state', 'disabled') : proxmox('ha', 'status'),
+        fix: state === 'error' ? homelab`proxmox ha set ${String(vmid)} --state disabled` : homelab`proxmox ha status`,
       }
     })
   const isDisarmed = services.length > 0 && (fencing === 'disarmed' || fencing === 'disarming')
@@ -129,10 +130,9 @@ export function haFindings(
     severity: 'warning',
     subject: 'cluster',
     message: 'HA fencing is disarmed',
-    evidence:
-      'HA recovers no guests if a node fails; after the maintenance, run ha-manager crm-command arm-ha on a node',
+    evidence: prose`HA recovers no guests if a node fails; after the maintenance, run ${runOn('node')`ha-manager crm-command arm-ha`} on a node`,
     // Not the command that arms HA: during network maintenance, that could reboot nodes.
-    fix: proxmox('api', 'get', '/cluster/ha/status/current'),
+    fix: homelab`proxmox api get /cluster/ha/status/current`,
   }
   return [...failed, ...(isDisarmed ? [disarmed] : []), ...empty]
 }
@@ -150,7 +150,7 @@ export function strandingFindings(
       subject: guestArgumentFor(guest, guests),
       message: 'HA can move it away from its disk',
       evidence: `${risk}. ${STRANDING_ADVICE}`,
-      fix: proxmox('ha', 'remove', guestArgumentFor(guest, guests)),
+      fix: homelab`proxmox ha remove ${guestArgumentFor(guest, guests)}`,
     }))
 }
 
@@ -181,12 +181,7 @@ export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
       ...(sizeBytes === undefined ? [] : [formatSize(sizeBytes)]),
       shared ? 'shared storage: does another cluster use it?' : `on ${node}`,
     ].join(', '),
-    fix: proxmox(
-      'api',
-      'delete',
-      `/nodes/${node}/storage/${storage}/content/${volume.replaceAll('/', '%2F')}`,
-      '--wait',
-    ),
+    fix: homelab`proxmox api delete /nodes/${node}/storage/${storage}/content/${volume.replaceAll('/', '%2F')} --wait`,
   }))
 }
 
@@ -219,7 +214,7 @@ export function unusedDiskFindings(
       part: key,
       message: `unused disk ${key}`,
       evidence: `${volume}${size === undefined ? '' : `, ${formatSize(size)}`}`,
-      fix: proxmox(topicOf(guest.type), 'disk', 'remove', name, key),
+      fix: homelab`proxmox ${topicOf(guest.type)} disk remove ${name} ${key}`,
     }
   })
 }

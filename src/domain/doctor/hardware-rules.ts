@@ -1,7 +1,8 @@
 import type {CephHealth} from '../cluster/health.js'
 import type {DiskCondition, PhysicalDisk, StoragePool} from '../node/physical-disk.js'
 import {shellWord} from '../text/shell-words.js'
-import {proxmox, type Diagnosis} from './finding.js'
+import {homelab} from '../text/advice.js'
+import {type Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 
 const HOUR_MS = 3_600_000
@@ -17,7 +18,7 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
   return disks.flatMap(({celsius = 0, device, health = 'UNKNOWN', hours, node, wearFraction = 0, ...disk}) => {
     const evidence = [disk.vendor, disk.model, disk.serial].filter(Boolean).join(' ') || device
     const subject = `${device} on ${node}`
-    const about = {subject, fix: proxmox('node', 'disk', 'list', node)}
+    const about = {subject, fix: homelab`proxmox node disk list ${node}`}
     // Assumes that wear grows in proportion to the power-on hours.
     const leftMs =
       wearFraction < MIN_WEAR ? Infinity : ((hours ?? Infinity) * HOUR_MS * (1 - wearFraction)) / wearFraction

@@ -15,10 +15,10 @@ import {
 import type {ClusterNode} from '../node/node.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
-import {shellLine} from '../text/shell-words.js'
 import {formatDuration} from '../time/duration.js'
-import {proxmox, type Diagnosis} from './finding.js'
+import {type Diagnosis} from './finding.js'
 import {isEnterprise} from '../node/package-sources.js'
+import {homelab, runOn, type Advice} from '../text/advice.js'
 
 interface NodeServices {
   readonly node: string
@@ -29,7 +29,7 @@ interface NodeServices {
  * Returns the local command that runs a shell line on a node. Without a node, it runs on the server that answers API
  * requests.
  */
-export type OnNode = (line: string, node?: string) => string
+export type OnNode = (line: string, node?: string) => Advice
 
 /** Nodes that are offline, and nodes that are online, but do not answer. */
 export function nodeFindings(
@@ -52,7 +52,7 @@ export function nodeFindings(
           subject: node,
           message: 'offline',
           evidence,
-          fix: proxmox('node', 'wake', node),
+          fix: homelab`proxmox node wake ${node}`,
         },
       ]
     const reason = silent.get(node)
@@ -82,7 +82,7 @@ export function quorumFindings(
   const off = members.filter(({online}) => !online).map(({node}) => node)
   const {all, left} = keepsQuorum(members, '', votes, device)
   const evidence = `${left} of ${all} votes, ${Math.floor(all / 2) + 1} needed`
-  const wake = off[0] === undefined ? {} : {fix: proxmox('node', 'wake', off[0])}
+  const wake = off[0] === undefined ? {} : {fix: homelab`proxmox node wake ${off[0]}`}
   if (!cluster.quorate)
     return [
       {
@@ -103,7 +103,9 @@ export function quorumFindings(
       subject,
       message: 'quorum device not connected',
       evidence: `${host ?? 'host unknown'}: ${device.state}`,
-      ...(host !== undefined && {fix: shellLine(['ssh', '-t', `root@${host}`, 'systemctl restart corosync-qnetd'])}),
+      ...(host !== undefined && {
+        fix: runOn('this-computer')`ssh -t root@${host} ${'systemctl restart corosync-qnetd'}`,
+      }),
     })
   }
 
@@ -182,8 +184,8 @@ function apart(seconds: number): string {
 }
 
 /** Returns the command that restarts chrony. Chrony steps the clock at startup, but only slews it afterwards. */
-function chronyRestartCommand(node: string): string {
-  return proxmox('api', 'post', `/nodes/${node}/services/chrony/restart`, '--wait')
+function chronyRestartCommand(node: string): Advice {
+  return homelab`proxmox api post /nodes/${node}/services/chrony/restart --wait`
 }
 
 export function serviceFindings(nodes: readonly NodeServices[], standalone: boolean): Diagnosis[] {
@@ -197,7 +199,7 @@ export function serviceFindings(nodes: readonly NodeServices[], standalone: bool
         part: service,
         message: `service ${service} is not running`,
         evidence: description === undefined ? state : `${state}: ${description}`,
-        fix: proxmox('api', 'post', `/nodes/${node}/services/${service}/start`, '--wait'),
+        fix: homelab`proxmox api post /nodes/${node}/services/${service}/start --wait`,
       })),
   )
 }
@@ -247,7 +249,7 @@ export function updateFindings(all: readonly NodeSources[]): Diagnosis[] {
       subject: nodes.join(', '),
       message: 'package repository needs a subscription',
       evidence: 'apt cannot use the Proxmox VE enterprise repository',
-      fix: proxmox('node', 'no-subscription', ...nodes),
+      fix: homelab`proxmox node no-subscription ${nodes}`,
     },
   ]
 }
@@ -272,8 +274,8 @@ export function certificateFindings(
       file === OWN
         ? onNode('pvecm updatecerts --force && systemctl restart pveproxy', node)
         : /Let's Encrypt|ZeroSSL|Buypass|Google Trust/.test(issuer)
-          ? proxmox('api', 'put', `/nodes/${node}/certificates/acme/certificate`, '--wait')
-          : proxmox('api', 'delete', `/nodes/${node}/certificates/custom`, '-d', 'restart=1')
+          ? homelab`proxmox api put /nodes/${node}/certificates/acme/certificate --wait`
+          : homelab`proxmox api delete /nodes/${node}/certificates/custom -d restart=1`
     return [
       {
         code: days < 0 ? 'certificate-expired' : 'certificate-expiring',

@@ -1,7 +1,8 @@
 import {guestArgumentFor, type Guest} from '../guest.js'
 import type {ReplicationRun} from '../job/job.js'
 import {formatDuration} from '../time/duration.js'
-import {proxmox, type Diagnosis} from './finding.js'
+import {homelab} from '../text/advice.js'
+import {type Diagnosis} from './finding.js'
 
 /** Guests whose copy on another node is out of date. */
 export function replicationFindings(
@@ -21,7 +22,7 @@ export function replicationFindings(
         part: target,
         message: `replication to ${target} fails`,
         evidence: [error, age].filter(Boolean).join('; '),
-        fix: proxmox('api', 'post', `/nodes/${node}/replication/${id}/schedule_now`),
+        fix: homelab`proxmox api post /nodes/${node}/replication/${id}/schedule_now`,
       },
     ]
   })

@@ -2,7 +2,8 @@ import {stallReason} from '../cluster/stalled.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {formatSize} from '../text/size.js'
-import {proxmox, type Diagnosis} from './finding.js'
+import {homelab} from '../text/advice.js'
+import {type Diagnosis} from './finding.js'
 
 /** A volume as a storage lists it. */
 interface ListedVolume {
@@ -50,13 +51,13 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
         code: 'storage-offline',
         severity: 'problem',
         message: 'not available',
-        fix: proxmox('storage', 'show', name),
+        fix: homelab`proxmox storage show ${name}`,
       }),
       ...problem(slow, {
         code: 'storage-slow',
         severity: 'warning',
         message: 'too slow to check',
-        fix: 'homelab doctor --timeout 2m',
+        fix: homelab`doctor --timeout 2m`,
         unchecked: true,
       }),
     ]
@@ -96,7 +97,7 @@ export function fullStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
           subject: shared ? storage : `${storage} on ${node}`,
           message: `${Math.floor(share * 100)}% full`,
           evidence: `${formatSize(totalBytes - usedBytes)} of ${formatSize(totalBytes)} free`,
-          fix: proxmox('storage', 'usage', storage),
+          fix: homelab`proxmox storage usage ${storage}`,
         },
       ]
     })

@@ -1,4 +1,5 @@
-import {proxmox, type Diagnosis} from './finding.js'
+import {type Diagnosis} from './finding.js'
+import {homelab, prose} from '../text/advice.js'
 
 const WARNING_MS = 14 * 24 * 3600 * 1000
 
@@ -14,7 +15,7 @@ export function tokenFindings(tokenId: string, expiresAt: string | undefined, no
       severity: 'warning',
       subject: tokenId,
       message: `API token expires on ${expiresAt.slice(0, 10)}`,
-      evidence: `Replace the token, or extend it: ${proxmox('token', 'set', tokenId, '--expires-at', 'DATE')}`,
+      evidence: prose`Replace the token, or extend it: ${homelab`proxmox token set ${tokenId} --expires-at DATE`}`,
     },
   ]
 }

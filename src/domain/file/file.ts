@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {prose, runOn} from '../text/advice.js'
 
 /** Content types of files: images to import, ISO images, container templates. */
 export type FileContent = 'import' | 'iso' | 'vztmpl'
@@ -84,7 +85,7 @@ export function storedName(content: FileContent, name: string): Result<string, F
       content !== 'vztmpl' && packed !== undefined && pattern.test(packed)
         ? 'Unpack the file first'
         : content === 'import' && /\.img$/i.test(stored)
-          ? 'Many cloud images are qcow2 images with another extension (see: qemu-img info FILE). If so: --name NAME.qcow2'
+          ? prose`Many cloud images are qcow2 images with another extension (see: ${runOn('this-computer')`qemu-img info FILE`}). If so: --name NAME.qcow2`
           : 'Choose another name with --name NAME',
     details,
   })

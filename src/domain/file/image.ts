@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, prose} from '../text/advice.js'
 import {fail, type Failure} from '../failure.js'
 import {normalFileName} from './file.js'
 import {withSource} from './source-name.js'
@@ -56,9 +56,9 @@ export function parseChecksum(text: string): Result<Checksum, Failure> {
 export function parseImage(text: string, checksum: Checksum | undefined): Result<ImageRef, Failure> {
   if (/^[^?#]*\.ova(?:[?#]|$)/i.test(text)) {
     // An address can contain a password or a token.
-    const source = text.includes('://') ? 'URL' : shellWord(text)
+    const source = text.includes('://') ? 'URL' : text
     return fail('usage', '--image: an OVA file contains a whole VM, not a single disk', {
-      hint: `To import the VM: homelab proxmox vm import ${source}`,
+      hint: prose`To import the VM: ${homelab`proxmox vm import ${source}`}`,
       details: {field: 'image'},
     })
   }

@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
 import {topicOf, guestNoun, type GuestType} from '../guest.js'
 import {closest} from '../text/suggest.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** Type of a value (docs/proxmox/api.md, "Values in answers"). */
 type ConfigKind = 'boolean' | 'number' | 'text'
@@ -102,7 +103,7 @@ export function unknownKey(type: GuestType, key: string): Failure {
       ? `a ${noun}'s configuration has no key "${key}"`
       : `a ${noun}'s configuration has ${name}0 to ${name}${highest}, and no "${key}"`,
     {
-      hint: `${meant === undefined ? '' : `Did you mean ${meant}? `}See the keys that are set: homelab proxmox ${topicOf(type)} config show NAME`,
+      hint: prose`${meant === undefined ? '' : `Did you mean ${meant}? `}See the keys that are set: ${homelab`proxmox ${topicOf(type)} config show NAME`}`,
       details: {field: key, ...(meant !== undefined && {suggestion: meant})},
     },
   )

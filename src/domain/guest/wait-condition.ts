@@ -4,6 +4,7 @@ import {fail, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import type {CurrentGuestStatus} from './current-status.js'
 import {closest} from '../text/suggest.js'
+import type {Prose} from '../text/advice.js'
 
 /** A condition to wait for. `text` is what the user wrote. */
 export type WaitCondition = {readonly text: string} & (
@@ -20,7 +21,7 @@ export interface Verdict {
   readonly state: 'impossible' | 'met' | 'pending'
   readonly seen: string
   /** What to do instead, if the condition cannot be met. */
-  readonly hint?: string
+  readonly hint?: Prose
   /** True if the condition is pending, and the guest agent does not answer. */
   readonly isAgentSilent?: boolean
 }

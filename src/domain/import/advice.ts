@@ -2,11 +2,12 @@ import {dictionary} from '../dictionary.js'
 import {isWindows, type PlannedDevices} from './devices.js'
 import type {ImporterWarning, SourceVm} from './metadata.js'
 import type {ImportSource} from './source.js'
+import {homelab, mapText, prose, type Prose} from '../text/advice.js'
 
 /** What each warning of the importer means, and what to do about it. */
-const EXPLANATIONS = dictionary<(key: string, value: string) => string>({
+const EXPLANATIONS = dictionary<(key: string, value: string) => Prose>({
   'cdrom-image-ignored': (key) =>
-    `the CD-ROM drive ${key} will be empty. If the VM needs its ISO image, upload it with "homelab proxmox iso upload" and attach it`,
+    prose`the CD-ROM drive ${key} will be empty. If the VM needs its ISO image, upload it with "${homelab`proxmox iso upload`}" and attach it`,
   'efi-state-lost': () =>
     'the UEFI boot entries and Secure Boot keys are not imported. If the VM does not boot, add its boot loader in the firmware menu (press Esc at start-up)',
   'nvme-unsupported': (key) =>
@@ -16,10 +17,10 @@ const EXPLANATIONS = dictionary<(key: string, value: string) => string>({
   'ovmf-with-lsi-unsupported': (_key, value) =>
     `UEFI cannot boot from an LSI controller, so the SCSI controller becomes ${value}. Disks that stay on SCSI need its driver in the guest`,
   'serial-port-socket-only': (key) =>
-    `the serial port ${key} becomes a socket for "homelab proxmox vm console". Its file, network or hardware connection is lost`,
+    `the serial port ${key} becomes a socket for "vm console". Its file, network or hardware connection is lost`,
 })
 
-function explain({key, type, value}: ImporterWarning): string {
+function explain({key, type, value}: ImporterWarning): Prose {
   const known = EXPLANATIONS[type]?.(key ?? '', value ?? '')
   const about = [key, value].filter((part) => part !== undefined).join('=')
   return (
@@ -29,7 +30,7 @@ function explain({key, type, value}: ImporterWarning): string {
 }
 
 /** Explains the warnings of the importer, and everything else in which the new VM differs from its source. */
-export function importWarnings(vm: SourceVm, {disks}: PlannedDevices): string[] {
+export function importWarnings(vm: SourceVm, {disks}: PlannedDevices): Prose[] {
   const warnings = vm.warnings.map((warning) => explain(warning))
   for (const setting of vm.ignored)
     warnings.push(
@@ -45,7 +46,7 @@ export function importWarnings(vm: SourceVm, {disks}: PlannedDevices): string[] 
   }
 
   // A line break from the source could forge further lines of the plan.
-  return warnings.map((warning) => warning.replaceAll(/\s+/g, ' '))
+  return warnings.map((warning) => mapText(warning, (text) => text.replaceAll(/\s+/g, ' ')))
 }
 
 /** What the importer drops without a warning (docs/proxmox/files.md, "Importing VMs"). */

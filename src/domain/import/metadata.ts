@@ -4,7 +4,7 @@ import {BUS_SLOTS} from '../device/disk-spec.js'
 import {isNicAddress, NIC_MODELS} from '../device/net-spec.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, prose} from '../text/advice.js'
 import type {ImportSource} from './source.js'
 
 export interface ImporterWarning {
@@ -141,12 +141,12 @@ function bySlot<T extends {readonly slot: string}>(devices: readonly T[]): T[] {
 }
 
 function cannotImport({kind, name, volume}: ImportSource, reason: string): Failure {
-  const firstDisk = shellWord(kind === 'ova' ? `${volume}/DISK.vmdk` : 'VOLUME')
+  const firstDisk = kind === 'ova' ? `${volume}/DISK.vmdk` : 'VOLUME'
   return failure('refused', `cannot import "${name}": ${reason}`, {
     hint:
       kind === 'esxi'
         ? 'Correct the VM on the ESXi host. Its disks must be on a datastore of that host, and must not be encrypted or on vSAN'
-        : `If you trust the file, import its disks one by one: homelab proxmox vm create NAME --image ${firstDisk}, then homelab proxmox vm disk import`,
+        : prose`If you trust the file, import its disks one by one: ${homelab`proxmox vm create NAME --image ${firstDisk}`}, then ${homelab`proxmox vm disk import`}`,
     details: {reason: 'source-unusable', volume},
   })
 }

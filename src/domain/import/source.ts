@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {shellWord} from '../text/shell-words.js'
 import {didYouMean} from '../text/suggest.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** A VM that Proxmox VE can import: one on an ESXi host, or an OVA or OVF file on a storage. */
 export interface ImportSource {
@@ -45,12 +46,12 @@ export function chooseSource(
   const names = [...new Set(sources.map(({name}) => name))]
   const available =
     names.length === 0
-      ? 'No storage has a VM to import. Name a local OVA file, or add an ESXi host: homelab proxmox storage add esxi'
+      ? prose`No storage has a VM to import. Name a local OVA file, or add an ESXi host: ${homelab`proxmox storage add esxi`}`
       : `VMs to import: ${names.map((name) => shellWord(name)).join(', ')}`
   return wanted === undefined
     ? fail('usage', 'missing SOURCE', {hint: available, details})
     : fail('not-found', `no VM or OVA file "${wanted}" found to import`, {
-        hint: `${didYouMean(wanted, names)}${available}`,
+        hint: prose`${didYouMean(wanted, names)}${available}`,
         details,
       })
 }

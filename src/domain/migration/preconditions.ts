@@ -1,6 +1,7 @@
 import {isCloudInitVolume} from '../device/disks.js'
-import type {GuestType} from '../guest.js'
+import type {Guest, GuestType} from '../guest.js'
 import type {MoveMode} from './plan.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** Preconditions as Proxmox VE reports them. */
 export interface MigrationCheck {
@@ -49,10 +50,10 @@ export interface MoveRequest {
  * drives are listed like ISO images, but are copied, as are unused disks (docs/proxmox/cluster.md, "Migrating a VM").
  */
 export function migrationObstacle(
-  type: GuestType,
+  {type, vmid}: Pick<Guest, 'type' | 'vmid'>,
   check: MigrationCheck,
   request: MoveRequest,
-): {readonly reason: string; readonly remedy: string} | undefined {
+): {readonly reason: string; readonly remedy: Prose} | undefined {
   const {target} = request
   const blocking = check.blockingHaResources?.[target] ?? []
   if (blocking.length > 0) {
@@ -67,7 +68,7 @@ export function migrationObstacle(
   if (discs.length > 0) {
     return {
       reason: `the image ${discs[0]?.volume} in its CD/DVD drive is on local storage`,
-      remedy: `To remove it: homelab proxmox vm config set NAME ${discs[0]?.key ?? 'ide2'}=none,media=cdrom`,
+      remedy: prose`To remove it: ${homelab`proxmox vm config set ${vmid} ${discs[0]?.key ?? 'ide2'}=none,media=cdrom`}`,
     }
   }
 
@@ -82,8 +83,7 @@ export function migrationObstacle(
   if (devices.length > 0) {
     return {
       reason: `${target} has no mapped device for ${devices.join(', ')}`,
-      remedy:
-        'Map a device of that node too, or remove it from the guest. To list the mappings: homelab proxmox mapping pci list, or usb, or dir',
+      remedy: prose`Map a device of that node too, or remove it from the guest. To list the mappings: ${homelab`proxmox mapping pci list`}, or usb, or dir`,
     }
   }
 

@@ -5,13 +5,14 @@ import {memoize} from '../memoize.js'
 import {FLAG, isOn, plainValue, textWhere, type Field} from './fields.js'
 import {isDocument, type Desired, type Document, type FileValue, type SecretReference} from './resource.js'
 import {applyPatch, type Patch, type Settings, type Value} from './settings.js'
+import type {Prose} from '../text/advice.js'
 
 /** A mistake in a document. */
 export interface Mistake {
   readonly path: readonly string[]
   /** The text that follows the key in the error message, e.g. `is missing`. */
   readonly message: string
-  readonly remedy: string
+  readonly remedy: Prose
 }
 
 /** How files describe one kind of resource. Besides its fields, every kind has `kind`, `absent` and `options`. */

@@ -1,5 +1,6 @@
 import type {Backup} from '../backup/backup.js'
 import type {GuestRef} from '../guest.js'
+import type {Prose} from '../text/advice.js'
 
 /**
  * - `booted`: the agent answered, a command ran, a login prompt appeared, or the VM obeyed its power button. Only this
@@ -19,7 +20,7 @@ export interface BackupTest extends GuestRef {
   /** The evidence for `booted`, and the reason for the other results. */
   readonly reason: string
   /** What to do next, such as the command that tests the next older backup. */
-  readonly hint?: string
+  readonly hint?: Prose
   /** ISO 8601 UTC. */
   readonly testedAt: string
   /** Absent if the guest has no backup. */
@@ -36,7 +37,7 @@ export interface BackupTest extends GuestRef {
   readonly leftOut: readonly string[]
   /** Devices and settings that were removed to isolate the test guest. */
   readonly removed: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /** The last lines of the console. */
   readonly consoleText?: string
   /** The VM's screen as a PNG file. JSON output omits it. */

@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {failure, type Failure} from '../failure.js'
 import {isLoopback, parseIp} from '../text/ip-address.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** Maximum size of the input of a simulated command, in bytes. Its encoded form must fit into one API request. */
 export const MAX_SIMULATED_INPUT = 256 * 1024
@@ -44,6 +45,9 @@ export function isLoopbackHost(host: string): boolean {
  * Returns the failure for an action that the simulator does not support.
  * @param action completes "the simulator cannot …"
  */
-export function notSimulated(action: string, hint = 'Use a real cluster for this: homelab context list'): Failure {
+export function notSimulated(
+  action: string,
+  hint = prose`Use a real cluster for this: ${homelab`context list`}`,
+): Failure {
   return failure('not-supported', `the simulator cannot ${action}`, {hint, details: {reason: 'not-simulated'}})
 }

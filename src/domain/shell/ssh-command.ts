@@ -1,5 +1,6 @@
 import {defined} from '../defined.js'
 import {shellLine} from '../text/shell-words.js'
+import {prose, runOn, type Prose} from '../text/advice.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
 
@@ -144,12 +145,12 @@ export function sshLabel({host, user}: SshTarget): string {
 export const SSH_FAILED = 255
 
 /** The hint for a failed connection to a node. Its command lets OpenSSH ask about an unknown host key. */
-export function nodeSshHint(node: string, target: SshTarget): string {
+export function nodeSshHint(node: string, target: SshTarget): Prose {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
   const key = target.identityFile === undefined ? [] : ['-i', target.identityFile]
   const jump = target.jump === undefined ? [] : ['-o', `ProxyCommand=${jumpOptions(target.jump).ProxyCommand}`]
-  const test = shellLine(['ssh', ...jump, ...port, ...key, sshLabel(target), 'true'])
-  return `Try it: ${test}. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${node}: ADDRESS}}`
+  const test = runOn('this-computer')`ssh ${jump} ${port} ${key} ${sshLabel(target)} true`
+  return prose`Try it: ${test}. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${node}: ADDRESS}}`
 }
 
 /**

@@ -1,5 +1,5 @@
 import {failure, type Failure} from '../failure.js'
-import {shellLine, shellWord} from '../text/shell-words.js'
+import {homelab, prose, type Advice} from '../text/advice.js'
 import {disksOf, type GuestDisk} from '../device/disks.js'
 import {lockMeaning} from '../task/locks.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../guest.js'
@@ -34,19 +34,19 @@ export function lockObstacle(
   if (config['lock'] === undefined) return undefined
   const lock = String(config['lock'])
   return failure('locked', `${guestLabel(guest)} is locked (${lock}): ${lockMeaning(lock)}`, {
-    hint: `To see running tasks: homelab proxmox task list --guest ${guest.vmid} --running; to remove a stale lock: ${unlockCommand(guest)}`,
+    hint: prose`To see running tasks: ${homelab`proxmox task list --guest ${guest.vmid} --running`}; to remove a stale lock: ${unlockCommand(guest)}`,
     details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node},
   })
 }
 
-export function unlockCommand({type, vmid}: Pick<Guest, 'type' | 'vmid'>): string {
-  return `homelab proxmox ${topicOf(type)} unlock ${vmid}`
+export function unlockCommand({type, vmid}: Pick<Guest, 'type' | 'vmid'>): Advice {
+  return homelab`proxmox ${topicOf(type)} unlock ${vmid}`
 }
 
 export function templateObstacle(guest: Guest, config: Readonly<Record<string, unknown>>): Failure | undefined {
   if (!guest.template && String(config['template'] ?? '0') !== '1') return undefined
   return failure('refused', `${guestLabel(guest)} is a template, and templates have no snapshots`, {
-    hint: `Clone it first: homelab proxmox ${topicOf(guest.type)} clone ${guest.vmid} NAME`,
+    hint: prose`Clone it first: ${homelab`proxmox ${topicOf(guest.type)} clone ${guest.vmid} NAME`}`,
     details: {reason: 'is-template', vmid: guest.vmid, node: guest.node},
   })
 }
@@ -62,8 +62,8 @@ export function noSnapshots(
   const bind = disksInSnapshot(guest.type, config).find(({kind}) => kind === 'bind')
   const hint =
     bind === undefined
-      ? `Move the disk to a storage with snapshots (LVM-thin, ZFS, Btrfs, Ceph${guest.type === 'qemu' ? ', or a qcow2 file' : ''}): homelab proxmox ${tool} disk move ${guest.vmid} ${unfit[0]?.disk ?? 'DISK'} STORAGE`
-      : `Snapshots are impossible while ${bind.key} is attached. Back up the guest's volumes instead: homelab proxmox backup run ${guest.vmid}`
+      ? prose`Move the disk to a storage with snapshots (LVM-thin, ZFS, Btrfs, Ceph${guest.type === 'qemu' ? ', or a qcow2 file' : ''}): ${homelab`proxmox ${tool} disk move ${guest.vmid} ${unfit[0]?.disk ?? 'DISK'} STORAGE`}`
+      : prose`Snapshots are impossible while ${bind.key} is attached. Back up the guest's volumes instead: ${homelab`proxmox backup run ${guest.vmid}`}`
   return failure('not-supported', `${guestLabel(guest)} cannot have snapshots: ${why}`, {
     hint,
     details: {reason: 'storage-feature', vmid: guest.vmid, node: guest.node, disks: unfit},
@@ -169,7 +169,7 @@ export function rollbackObstacle(
       'conflict',
       `the snapshot ${target.name} of ${guestLabel(guest)} is incomplete (${target.snapState})`,
       {
-        hint: `This snapshot cannot be restored. To delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(target.name)}`,
+        hint: prose`This snapshot cannot be restored. To delete it: ${homelab`proxmox snapshot delete ${guest.vmid} ${target.name}`}`,
         details: {reason: 'snapshot-incomplete', vmid: guest.vmid, snapshot: target.name, snapState: target.snapState},
       },
     )
@@ -188,7 +188,7 @@ export function rollbackObstacle(
       'refused',
       `${guestLabel(guest)} cannot be rolled back to ${target.name}: ${disk.key} is on ${rule.storage} (${rule.volumeChain ? 'volume chain' : 'ZFS'}), which can only roll back to the newest snapshot`,
       {
-        hint: `Newer: ${newer.join(', ')}. Delete them first (homelab proxmox snapshot delete ${guest.vmid} ${shellLine(newer.toReversed())})`,
+        hint: prose`Newer: ${newer.join(', ')}. Delete them first (${homelab`proxmox snapshot delete ${guest.vmid} ${newer.toReversed()}`})`,
         details: {
           reason: 'newer-snapshots',
           vmid: guest.vmid,

@@ -4,6 +4,7 @@ import {guestLabel, guestNoun, type Guest, type GuestType} from '../guest.js'
 import {closest} from '../text/suggest.js'
 import type {ZonedTime} from '../time/zone.js'
 import {naturalOrder} from '../text/natural-order.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** A snapshot of a guest. */
 export interface Snapshot {
@@ -137,7 +138,7 @@ export function findSnapshotByName(
     snapshots.map((snapshot) => snapshot.name),
   )
   return fail('not-found', `${guestLabel(guest)} has no snapshot "${name}"`, {
-    hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox snapshot list ${guest.vmid}`,
+    hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox snapshot list ${guest.vmid}`}`,
     details: {reason: 'snapshot-unknown', vmid: guest.vmid, snapshot: name},
   })
 }

@@ -3,6 +3,7 @@ import {fail, failure, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {didYouMean} from '../text/suggest.js'
+import {homelab, prose} from '../text/advice.js'
 import {holdsDisksOf, type NodeStorage} from './storage.js'
 
 /** A storage that was chosen for the user. */
@@ -94,10 +95,10 @@ export function unknownStorage(
   const why = `storage "${storage}" not found, disabled or not accessible`
   const remedy =
     by === 'request'
-      ? 'To list them: homelab proxmox storage list'
-      : 'Choose another one with --storage, or change the default: homelab config show'
+      ? prose`To list them: ${homelab`proxmox storage list`}`
+      : prose`Choose another one with --storage, or change the default: ${homelab`config show`}`
   return failure('not-found', by === 'request' ? why : `${why}; it is the default in the configuration`, {
-    hint: `${didYouMean(storage, names)}Storages: ${names.join(', ') || 'none'}. ${remedy}`,
+    hint: prose`${didYouMean(storage, names)}Storages: ${names.join(', ') || 'none'}. ${remedy}`,
     details: {reason: 'storage-unknown', storage, storages: names, namedBy: by},
   })
 }

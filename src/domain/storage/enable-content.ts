@@ -1,4 +1,4 @@
-import {shellLine} from '../text/shell-words.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 import type {NodeStorage} from './storage.js'
 
 /** The storage to add a content type for files to: `local`, or else another directory storage. Active ones come first. */
@@ -10,11 +10,11 @@ export function storageToExtend(storages: readonly NodeStorage[]): NodeStorage |
 }
 
 /** A hint with the command that adds a content type to one of these storages, and keeps its other types. */
-export function enableContentHint(storages: readonly NodeStorage[], content: string): string {
+export function enableContentHint(storages: readonly NodeStorage[], content: string): Prose {
   const directory = storageToExtend(storages)
   if (directory === undefined) return `Add a directory storage with the content type "${content}"`
   const types = withContent(directory.content, content)
-  return `To enable it: ${shellLine(['homelab', 'proxmox', 'storage', 'set', directory.storage, '--content', types])}`
+  return prose`To enable it: ${homelab`proxmox storage set ${directory.storage} --content ${types}`}`
 }
 
 /** The value of the option `content` with one more type. Proxmox VE refuses `none` together with other types. */

@@ -1,12 +1,12 @@
 import {dictionary} from '../dictionary.js'
 import {lockMeaning} from './locks.js'
-import {shellWord} from '../text/shell-words.js'
+import {homelab, type Advice, type Prose} from '../text/advice.js'
 import {topicOf, type GuestType} from '../guest.js'
 
 interface CauseFacts {
   readonly reason: string
   readonly details: Readonly<Record<string, unknown>>
-  readonly hint?: string
+  readonly hint?: Prose
   readonly upid: string
   readonly node: string
   readonly taskType: string
@@ -15,22 +15,23 @@ interface CauseFacts {
 
 export interface TaskCause {
   readonly reason: string
-  readonly cause: string
+  readonly cause: Prose
   /** The next command to run. */
-  readonly next?: string
+  readonly next?: Advice
 }
 
 interface Entry {
   readonly cause: string | ((facts: CauseFacts) => string)
-  readonly next?: (facts: CauseFacts) => string | undefined
+  readonly next?: (facts: CauseFacts) => Advice | undefined
 }
 
-const STATUS = (): string => 'homelab proxmox cluster status'
-const NODES = (): string => 'homelab proxmox node list'
-const LOG = ({upid}: CauseFacts): string => `homelab proxmox task log ${shellWord(upid)}`
-const RUNNING = ({node}: CauseFacts): string => `homelab proxmox task list --running --node ${node}`
-const STORAGES = (): string => 'homelab proxmox storage list --by-node'
-const show = (facts: CauseFacts): string | undefined => guestCommand(facts, (noun, vmid) => `${noun} show ${vmid}`)
+const STATUS = (): Advice => homelab`proxmox cluster status`
+const NODES = (): Advice => homelab`proxmox node list`
+const LOG = ({upid}: CauseFacts): Advice => homelab`proxmox task log ${upid}`
+const RUNNING = ({node}: CauseFacts): Advice => homelab`proxmox task list --running --node ${node}`
+const STORAGES = (): Advice => homelab`proxmox storage list --by-node`
+const show = (facts: CauseFacts): Advice | undefined =>
+  guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} show ${vmid}`)
 
 /** Explanations by `reason` of a failure. */
 const CAUSES = dictionary<Entry>({
@@ -45,7 +46,7 @@ const CAUSES = dictionary<Entry>({
   },
   'guest-locked': {
     cause: ({details}) => `The guest was locked (${text(details.lock)}): ${lockMeaning(text(details.lock))}.`,
-    next: (facts) => guestCommand(facts, (noun, vmid) => `${noun} unlock ${vmid} --dry-run`),
+    next: (facts) => guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} unlock ${vmid} --dry-run`),
   },
   'lock-timeout': {cause: 'Another task held the lock for too long.', next: RUNNING},
   'digest-changed': {cause: 'Another user changed the configuration at the same time.', next: show},
@@ -57,7 +58,7 @@ const CAUSES = dictionary<Entry>({
   },
   'guest-unknown': {
     cause: ({details}) => `The backup includes the guest ${text(details.vmid)}, which does not exist any more.`,
-    next: () => 'homelab proxmox job list',
+    next: () => homelab`proxmox job list`,
   },
   'node-unknown': {
     cause: 'The other node is not in the cluster, or its name cannot be resolved.',
@@ -68,23 +69,23 @@ const CAUSES = dictionary<Entry>({
   'is-running': {cause: 'The guest was running, but has to be stopped for this.', next: show},
   'is-paused': {
     cause: 'The VM is paused.',
-    next: (facts) => guestCommand(facts, (noun, vmid) => `${noun} resume ${vmid}`),
+    next: (facts) => guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} resume ${vmid}`),
   },
-  'is-template': {cause: 'Templates cannot run.', next: () => 'homelab proxmox template list'},
+  'is-template': {cause: 'Templates cannot run.', next: () => homelab`proxmox template list`},
   'guest-too-slow': {
     cause: 'The guest did not react in time: it hangs, or ignores the power button.',
-    next: (facts) => guestCommand(facts, (noun, vmid) => `${noun} console ${vmid}`),
+    next: (facts) => guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} console ${vmid}`),
   },
   'node-too-slow': {cause: 'An operation on the node timed out.', next: show},
   'linked-clones-exist': {cause: 'Linked clones use its disks.', next: show},
   'local-storage': {cause: 'The disks are on a local storage.', next: show},
   'storage-not-on-node': {
     cause: ({details}) => `The storage ${text(details.storage)} is not available on the node ${text(details.node)}.`,
-    next: ({details}) => `homelab proxmox storage show ${shellWord(text(details.storage))}`,
+    next: ({details}) => homelab`proxmox storage show ${text(details.storage)}`,
   },
   'storage-disabled': {
     cause: ({details}) => `The storage ${text(details.storage)} is disabled.`,
-    next: ({details}) => `homelab proxmox storage show ${shellWord(text(details.storage))}`,
+    next: ({details}) => homelab`proxmox storage show ${text(details.storage)}`,
   },
   'storage-unknown': {cause: ({details}) => `The storage ${text(details.storage)} does not exist.`, next: STORAGES},
   'storage-content': {cause: 'The storage does not allow this content type.', next: STORAGES},
@@ -94,7 +95,7 @@ const CAUSES = dictionary<Entry>({
   'volume-missing': {
     cause: ({details}) => `The volume ${text(details.volume)} does not exist.`,
     next: ({details, node}) =>
-      `homelab proxmox storage content ${shellWord(text(details.volume).split(':')[0] ?? '')} --node ${node}`,
+      homelab`proxmox storage content ${text(details.volume).split(':')[0] ?? ''} --node ${node}`,
   },
   'newer-snapshots': {
     cause:
@@ -135,7 +136,7 @@ const CAUSES = dictionary<Entry>({
     next: (facts) =>
       facts.guest?.lock === undefined
         ? (show(facts) ?? NODES())
-        : guestCommand(facts, (noun, vmid) => `${noun} unlock ${vmid} --dry-run`),
+        : guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} unlock ${vmid} --dry-run`),
   },
 })
 
@@ -152,8 +153,8 @@ export function explainedReasons(): string[] {
   return Object.keys(CAUSES)
 }
 
-function guestCommand({guest}: CauseFacts, words: (noun: string, vmid: number) => string): string | undefined {
-  return guest?.type === undefined ? undefined : `homelab proxmox ${words(topicOf(guest.type), guest.vmid)}`
+function guestCommand({guest}: CauseFacts, command: (noun: string, vmid: number) => Advice): Advice | undefined {
+  return guest?.type === undefined ? undefined : command(topicOf(guest.type), guest.vmid)
 }
 
 function text(value: unknown): string {

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {homelab, prose} from '../text/advice.js'
 
 /** The parts of `UPID:node:pid:pstart:starttime:type:id:user:` (docs/proxmox/tasks.md, "UPIDs"). */
 export interface Upid {
@@ -27,7 +28,7 @@ export function readUpid(text: string): Result<Upid, Failure> {
   const upid = parseUpid(text)
   return upid === undefined
     ? fail('usage', `invalid UPID "${text}"`, {
-        hint: 'To list tasks with their UPIDs: homelab proxmox task list',
+        hint: prose`To list tasks with their UPIDs: ${homelab`proxmox task list`}`,
         details: {field: 'upid', value: text},
       })
     : ok(upid)

@@ -3,6 +3,7 @@ import {bootDisk, readDisk} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {fail, type Failure} from '../failure.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {homelab, prose} from '../text/advice.js'
 import {isGenerated} from '../guest-config/server-keys.js'
 
 import type {GuestOptions} from '../guest-config/options.js'
@@ -40,7 +41,7 @@ export function checkRebuildable(old: Config): Result<void, Failure> {
 
   if (old['cipassword'] !== undefined) {
     return fail('refused', 'it has a cloud-init password, which cannot be read', {
-      hint: 'Remove it, and set passwords in the clones: homelab proxmox vm config set NAME --unset cipassword',
+      hint: prose`Remove it, and set passwords in the clones: ${homelab`proxmox vm config set NAME --unset cipassword`}`,
       details: {reason: 'has-password'},
     })
   }

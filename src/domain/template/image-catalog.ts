@@ -3,6 +3,7 @@ import {dictionary} from '../dictionary.js'
 import type {Checksum} from '../file/image.js'
 import {fail, type Failure} from '../failure.js'
 import {closest} from '../text/suggest.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 import {defined} from '../defined.js'
 
 /** Where the checksum of an image comes from. */
@@ -167,7 +168,7 @@ export function imageNamed(catalog: readonly CloudImage[], name: string): Result
   const names = catalog.map((image) => image.name)
   const near = closest(name, names)
   return fail('not-found', removalNotice(name) ?? `image "${name}" not found`, {
-    hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox template catalog; you can add others under images in the configuration`,
+    hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox template catalog`}; you can add others under images in the configuration`,
     details: {reason: 'image-unknown', image: name, images: names},
   })
 }
@@ -179,11 +180,10 @@ export function removalNotice(name: string): string | undefined {
 }
 
 /** One warning if the image's last supported month (UTC) is over at `nowMs`, and otherwise none. */
-export function endOfLifeWarnings({endOfLife, title}: CloudImage, nowMs: number): string[] {
+export function endOfLifeWarnings({endOfLife, title}: CloudImage, nowMs: number): Prose[] {
   const currentMonth = new Date(nowMs).toISOString().slice(0, 'YYYY-MM'.length)
   if (endOfLife === undefined || currentMonth <= endOfLife) return []
   return [
-    `${title} reached its end of life in ${endOfLife}, and no longer gets regular security updates. ` +
-      'For other releases, see: homelab proxmox template catalog',
+    prose`${title} reached its end of life in ${endOfLife}, and no longer gets regular security updates. For other releases, see: ${homelab`proxmox template catalog`}`,
   ]
 }

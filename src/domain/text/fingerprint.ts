@@ -1,11 +1,14 @@
+import {runOn} from './advice.js'
+
 const NORMALIZED = /^(?:[0-9A-F]{2}:){31}[0-9A-F]{2}$/
 
 /**
  * Prints the fingerprint on a node. It asks the server, because the file in use depends on the node: pveproxy-ssl.pem
  * for an ACME or uploaded certificate, and pve-ssl.pem otherwise.
  */
-export const FINGERPRINT_COMMAND =
-  'openssl s_client -connect localhost:8006 </dev/null 2>/dev/null | openssl x509 -noout -fingerprint -sha256'
+export const FINGERPRINT_COMMAND = runOn(
+  'node',
+)`openssl s_client -connect localhost:8006 </dev/null 2>/dev/null | openssl x509 -noout -fingerprint -sha256`
 
 /** Normalizes to `AA:BB:…`; undefined if it is not a SHA-256 fingerprint. */
 export function normalizeFingerprint(text: string): string | undefined {

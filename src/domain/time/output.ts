@@ -1,3 +1,5 @@
+import {Advice} from '../text/advice.js'
+
 const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?Z$/
 
 /** Fields with text from users or guests, which must stay unchanged even if it looks like a time. */
@@ -22,7 +24,7 @@ export function withCreatedAt<T extends {readonly time?: string}>(record: T): Wi
  */
 export function withWholeSeconds<T>(value: T): T {
   if (typeof value === 'string') return value.replace(TIME, '$1Z') as T
-  if (typeof value !== 'object' || value === null) return value
+  if (typeof value !== 'object' || value === null || value instanceof Advice) return value
   const entries: [string, unknown][] = Object.entries(value)
   const converted = entries.map(([key, field]) => [key, VERBATIM_FIELD.test(key) ? field : withWholeSeconds(field)])
   if (converted.every(([, field], index) => field === entries[index]?.[1])) return value

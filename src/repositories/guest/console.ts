@@ -2,9 +2,9 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {Bitmap} from '../../domain/shell/png.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {TerminalAddress, TerminalOptions} from '../../proxmox/console/terminal.js'
 import {failureFromRequest} from '../failure-from-request.js'
 import type {GuestRef} from './guest-api.js'
@@ -57,7 +57,7 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
     ).mapErr((failed) => {
       const webUrl = this.address({console: 'shell', xtermjs: '1', vmid: '0', node})
       return failed.kind === 'permission'
-        ? {...failed, hint: `${failed.hint ?? ''}. Or open it in the web interface: ${webUrl}`}
+        ? {...failed, hint: sentences(failed.hint, `Or open it in the web interface: ${webUrl}`)}
         : failed
     })
   }
@@ -77,7 +77,7 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
       const explain = ({kind, message}: Failure): Failure => ({
         kind,
         message: `Cannot read ${what}: ${message}`,
-        hint: `Try again, or see the console's log: homelab proxmox task log ${shellWord(upid)}`,
+        hint: prose`Try again, or see the console's log: ${homelab`proxmox task log ${upid}`}`,
       })
       return this.connection
         .captureScreen(address, {password: password ?? address.ticket, signal})

@@ -20,6 +20,7 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {Repository} from '../repository.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
+import {prose, runOn} from '../../domain/text/advice.js'
 import {parseGuestStatus, pointFrom} from './status.js'
 
 export interface ShutdownOptions {
@@ -151,7 +152,7 @@ export class GuestRepository extends GuestApi {
       source.type === 'lxc' && isNotStarted(failed)
         ? {
             ...failed,
-            hint: `${guestLabel(source)} and the new container ${options.newid} are still locked. On node ${source.node}: ${onNode('lxc', ['unlock', source.vmid], ['unlock', options.newid], ['destroy', options.newid])}`,
+            hint: prose`${guestLabel(source)} and the new container ${options.newid} are still locked. On node ${source.node}: ${runOn('node', source.node)`pct unlock ${source.vmid} && pct unlock ${options.newid} && pct destroy ${options.newid}`}`,
           }
         : failed,
     )
@@ -265,12 +266,9 @@ export class NewGuestRepository extends Repository {
  */
 function leftLocked(failed: Failure, guest: GuestRef, replaces: boolean): Failure {
   const {node, type, vmid} = guest
+  const tool = type === 'qemu' ? 'qm' : 'pct'
   const hint = replaces
-    ? `${guestLabel(guest)} is unchanged, but still locked. On node ${node}: ${onNode(type, ['unlock', vmid])}`
-    : `An empty, locked guest is left at VMID ${vmid}. To remove it, on node ${node}: ${onNode(type, ['unlock', vmid], ['destroy', vmid])}`
+    ? prose`${guestLabel(guest)} is unchanged, but still locked. On node ${node}: ${runOn('node', node)`${tool} unlock ${vmid}`}`
+    : prose`An empty, locked guest is left at VMID ${vmid}. To remove it, on node ${node}: ${runOn('node', node)`${tool} unlock ${vmid} && ${tool} destroy ${vmid}`}`
   return {...failed, ...(!replaces && {kind: 'vmid-conflict'}), hint, details: {...failed.details, vmid, node}}
-}
-
-function onNode(type: GuestType, ...commands: readonly (readonly [verb: string, vmid: number])[]): string {
-  return commands.map(([verb, vmid]) => `${type === 'qemu' ? 'qm' : 'pct'} ${verb} ${vmid}`).join('; ')
 }

@@ -2,6 +2,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 
 import type {Parameters, Values} from '../../domain/entry/kind.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ParameterSet} from '../../schema/parameter-set.js'
 import {isDescribed, releaseOfVersion, schemaVersionFor} from '../../schema/release.js'
 import {loadSchema, type Schema} from '../../schema/schema.js'
@@ -103,7 +104,7 @@ export class ClusterReader {
       const granted = (Object.values(answer)[0] ?? {}) as Values
       const isGranted = (privilege: string) => (below ? Number(granted[privilege]) === 1 : privilege in granted)
       if (privileges.some(isGranted)) return okAsync(undefined)
-      const hint = `To grant it: homelab proxmox acl add ${path} --role PVEAuditor, with --user or --token`
+      const hint = prose`To grant it: ${homelab`proxmox acl add ${path} --role PVEAuditor`}, with --user or --token`
       return failAsync('permission', `this login lacks ${privileges[0]} on ${path}`, {hint})
     })
   }

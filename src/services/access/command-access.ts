@@ -15,6 +15,7 @@ import {DEFAULT_SEED_STORAGE, seedGrants, usesSeed} from '../../domain/access/se
 import {fail, type Failure} from '../../domain/failure.js'
 import {findGuestsByName} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {Service} from '../service.js'
@@ -67,7 +68,7 @@ export class CommandAccess extends Service {
           const settings = missingSettings(line, uses)
           if (settings.length > 0) {
             return fail('usage', `missing setting: the privileges for "${line.command}" depend on what it sets`, {
-              hint: `for example: homelab auth role "${line.command} ${settings[0]}"`,
+              hint: prose`for example: ${homelab`auth role ${`${line.command} ${settings[0]}`}`}`,
               details: {settings},
             })
           }
@@ -123,10 +124,10 @@ export class CommandAccess extends Service {
     if (first === undefined) return failed
     if (others.length === 0 && first.privileges.length === 1) return this.withGrant(failed, first, grantee)
     const list = missing.map((gap) => `${gap.privileges.join(', ')} on ${gap.path}`).join('; ')
-    const command = `homelab auth role ${shellWord([line.command, ...flagsToRepeat(line)].join(' '))} ${grantFlag(grantee)}`
+    const command = homelab`auth role ${[line.command, ...flagsToRepeat(line)].join(' ')} ${grantFlag(grantee)}`
     return {
       ...failed,
-      hint: `Missing privileges: ${list}. To see the commands that grant them: ${command}`,
+      hint: prose`Missing privileges: ${list}. To see the commands that grant them: ${command}`,
       details: {...failed.details, missing},
     }
   }
@@ -137,7 +138,7 @@ export class CommandAccess extends Service {
     return facts.match(
       ([held, roles]) => ({
         ...failed,
-        hint: `${privileges.join(' or ')} is missing on ${path}. To grant it${toWhom(grantee)}: ${grantOf(missing, held, roles, grantee)}`,
+        hint: prose`${privileges.join(' or ')} is missing on ${path}. To grant it${toWhom(grantee)}: ${grantOf(missing, held, roles, grantee)}`,
         details: {...failed.details, reason: 'privilege-missing', path, privileges},
       }),
       () => failed,

@@ -3,8 +3,8 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import type {Grant, Role} from '../../domain/access/grant.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -59,7 +59,7 @@ export class GrantService extends Service {
                 .mapErr((failed) => ({
                   ...failed,
                   message: `${grant.subject} was created, but without a role: ${failed.message}`,
-                  hint: `To grant the role: homelab proxmox acl add ${shellWord(grant.path)} --role ${shellWord(grant.role)} --${grant.type} ${shellWord(grant.subject)}`,
+                  hint: prose`To grant the role: ${homelab`proxmox acl add ${grant.path} --role ${grant.role} --${grant.type} ${grant.subject}`}`,
                 })),
             ),
         }),
@@ -72,7 +72,7 @@ export class GrantService extends Service {
       return found === undefined
         ? fail('not-found', `${grant.type} ${grant.subject} does not have the role ${grant.role} on ${grant.path}`, {
             isDefinite: true,
-            hint: 'See: homelab proxmox acl list',
+            hint: prose`See: ${homelab`proxmox acl list`}`,
           })
         : this.plan({...found, action: 'remove', changed: true})
     })
@@ -99,7 +99,7 @@ function missing(noun: string, name: string, known: readonly string[]) {
   if (known.includes(name)) return
   const near = closest(name, known)
   return fail('not-found', `${noun} "${name}" not found`, {
-    hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox ${noun} list`,
+    hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox ${noun} list`}`,
     details: {[noun]: name},
   })
 }

@@ -1,5 +1,6 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isDescribed} from '../../repositories/parameter-errors.js'
 import {Service} from '../service.js'
@@ -33,7 +34,7 @@ export class ReleaseGate extends Service {
    * @param since first release with the feature
    * @param instead alternative for older releases
    */
-  require(what: string, since: Release, instead?: string): ResultAsync<void, Failure> {
+  require(what: string, since: Release, instead?: Prose): ResultAsync<void, Failure> {
     return this.release().andThen((release) =>
       compareReleases(release, since) >= 0
         ? okAsync(undefined)

@@ -1,8 +1,8 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
-import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {violatesTokenPolicy} from '../../repositories/failure.js'
@@ -127,6 +127,6 @@ export class AccessService extends Service {
 
 function leftOver(tokenId: string, cause: Failure): Failure {
   return failure('rollback-failed', `${cause.message}; cannot remove the new token ${tokenId}`, {
-    hint: `to remove it: homelab proxmox token delete ${shellWord(tokenId)}`,
+    hint: prose`to remove it: ${homelab`proxmox token delete ${tokenId}`}`,
   })
 }

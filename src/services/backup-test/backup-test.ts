@@ -14,7 +14,7 @@ import {currentTest, hasBootedBefore, repairAdvice, type RecordedTest} from '../
 import type {BackupTest} from '../../domain/restore-test/result.js'
 import {TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {isVmidTaken} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -304,9 +304,9 @@ export class BackupTestService extends Service {
       .service(TestCleanupService)
       .remove(claim, waitOptions)
       .andTee(() => this.options.claims.remove(claim))
-      .orTee(({hint = `To delete it now: homelab proxmox ${topicOf(type)} delete ${vmid} --force`, message}) =>
+      .orTee(({hint = prose`To delete it now: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --force`}`, message}) =>
         waitOptions.onWarning?.(
-          `cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
+          prose`cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
         ),
       )
   }
@@ -324,13 +324,13 @@ export class BackupTestService extends Service {
   }
 }
 
-function failureHint({backup, older}: Subject): string | undefined {
+function failureHint({backup, older}: Subject): Prose | undefined {
   const isOnBackupServer = backup.isOk() && parseBackupVolume(backup.value.volume)?.server === true
-  const hints = [
+  const hint = sentences(
     isOnBackupServer && repairAdvice(true),
-    older && `To test the next older backup: homelab proxmox backup test ${shellWord(older.volume)}`,
-  ]
-  return hints.filter(Boolean).join('. ') || undefined
+    older && prose`To test the next older backup: ${homelab`proxmox backup test ${older.volume}`}`,
+  )
+  return hint || undefined
 }
 
 function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {

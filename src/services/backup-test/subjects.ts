@@ -8,12 +8,12 @@ import {findGuestsByName, guestRef, type GuestRef} from '../../domain/guest.js'
 import {checkSingleSelection, type GuestChoice} from '../../domain/guest/choose.js'
 import {NO_BACKUP} from '../../domain/restore-test/result.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupAuditService} from '../audit/audit.js'
 import {BackupInventoryService, skippedBackups} from '../backup/find.js'
 import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
 import {wasSkipped} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /** A guest and the backup to test. */
 export interface Subject {
@@ -73,12 +73,11 @@ function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts)
   if (newest === undefined) {
     const skipped = unlisted.find(({isSkipped}) => isSkipped)
     if (skipped !== undefined) return {...subject, backup: err(skippedBackups(skipped))}
-    const hints = [
-      `To make one: homelab proxmox backup run ${guest.vmid}`,
+    const hint = sentences(
+      prose`To make one: ${homelab`proxmox backup run ${guest.vmid}`}`,
       foreign[0] &&
-        `An earlier guest with this VMID has backups. To test its newest: homelab proxmox backup test ${shellWord(foreign[0].volume)}`,
-    ]
-    const hint = hints.filter(Boolean).join('. ')
+        prose`An earlier guest with this VMID has backups. To test its newest: ${homelab`proxmox backup test ${foreign[0].volume}`}`,
+    )
     return {...subject, backup: fail('not-found', NO_BACKUP, {hint})}
   }
 

@@ -11,10 +11,10 @@ import {failedUnitsWarning} from '../../domain/restore-test/units.js'
 import {SWITCHED_OFF} from '../../domain/restore-test/vm-watch.js'
 import {isShellRefused} from '../../domain/shell/shell-refused.js'
 import {counted} from '../../domain/text/lines.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import type {Boot} from '../restore-test/boot.js'
@@ -60,7 +60,7 @@ export function verdictOf(failed: Failure): Verdict {
 }
 
 /** Replaces hints about a guest or task that the cleanup removes, and about restoring by hand. */
-function hintOf(failed: Failure): string | undefined {
+function hintOf(failed: Failure): Prose | undefined {
   const {details, hint, kind, message, taskLog = [], upid} = failed
   const flags = refusedKeys(failed).map((key) => `--accept-key ${key}`)
   if (flags.length > 0) return `If you know that this gives no access to the node or a network, add ${flags.join(' ')}`
@@ -73,13 +73,13 @@ function hintOf(failed: Failure): string | undefined {
   if (upid === undefined) return hint
   return kind === 'timeout'
     ? 'Allow more time with --timeout'
-    : `For the full log: homelab proxmox task log ${shellWord(upid)}`
+    : prose`For the full log: ${homelab`proxmox task log ${upid}`}`
 }
 
 /** Restores, boots and checks one test guest. The caller deletes it. */
 export class Trial extends Service {
   readonly observed: Observations = {}
-  readonly warnings: string[] = []
+  readonly warnings: Prose[] = []
   /** The unknown keys that were removed from the test guest. */
   readonly removed: string[] = []
 
@@ -130,9 +130,9 @@ export class Trial extends Service {
 
   private async restore(options: WaitOptions): Promise<Result<Guest, Failure>> {
     const startedMs = this.clock.now()
-    const onWarning = (text: string): void => {
+    const onWarning = (text: Prose): void => {
       // The result already lists the raw LXC options as removed.
-      if (!text.includes('skipping custom lxc options')) this.warnings.push(text)
+      if (!String(text).includes('skipping custom lxc options')) this.warnings.push(text)
     }
     const restored = await this.plan.restore({...options, onWarning})
     if (restored.isOk()) {

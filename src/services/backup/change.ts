@@ -1,5 +1,4 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -11,6 +10,7 @@ import {TaskService} from '../task/tasks.js'
 import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import {withUploadMark} from '../../domain/backup/upload-mark.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export interface BackupDetails extends Backup {
   /** Path on the node. */
@@ -57,7 +57,7 @@ export class BackupChangeService extends Service {
   files(backup: Backup, path: string): ResultAsync<BackupFile[], Failure> {
     if (parseBackupVolume(backup.volume)?.server !== true) {
       return failAsync('not-supported', `cannot list files in ${backup.volume}: it is not on a Proxmox Backup Server`, {
-        hint: `Restore a copy instead: homelab proxmox backup restore ${shellWord(backup.volume)} --as restored`,
+        hint: prose`Restore a copy instead: ${homelab`proxmox backup restore ${backup.volume} --as restored`}`,
         details: {volume: backup.volume, storage: backup.storage},
       })
     }
@@ -168,7 +168,7 @@ function isGuarded(backup: Pick<Backup, 'protected' | 'safetyCopy' | 'uploaded'>
 
 function protectedBackup(volume: string): Failure {
   return failure('protected', `backup ${volume} is protected`, {
-    hint: `Remove the protection first: homelab proxmox backup protect ${shellWord(volume)} --off`,
+    hint: prose`Remove the protection first: ${homelab`proxmox backup protect ${volume} --off`}`,
     details: {reason: 'volume-protected', volume},
   })
 }

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {guestsOfJob} from '../../domain/job/job.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -66,7 +67,7 @@ export class BackupStorages extends Service {
     const chosen = among(ofJobs) ?? among(ofNode) ?? writable[0]
     if (chosen === undefined) {
       return fail('refused', `node ${guest.node} has no available backup storage that this login may write to`, {
-        hint: 'To list the storages: homelab proxmox storage list',
+        hint: prose`To list the storages: ${homelab`proxmox storage list`}`,
       })
     }
 

@@ -3,7 +3,7 @@ import {readDisk} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -26,13 +26,13 @@ export class RestoreCompletion extends Service {
     prepared: PreparedRestore,
     guest: Guest,
     options: WaitOptions,
-  ): ResultAsync<{readonly config: Readonly<Record<string, unknown>>; readonly warnings: string[]}, Failure> {
+  ): ResultAsync<{readonly config: Readonly<Record<string, unknown>>; readonly warnings: Prose[]}, Failure> {
     const {attach, moves, saved} = prepared.plan
     const {configs, guests, pve} = this
     const set = (changes: Record<string, string>) => this.set(prepared, guest, changes)
     return safeTry(async function* () {
       const config = yield* guests.config(guest)
-      const warnings: string[] = []
+      const warnings: Prose[] = []
       const unwanted = (prepared.request.recovery?.without ?? []).filter((key) => key !== 'lxc' && key in config)
       const detached = Object.entries(attach).filter(([key]) => !(key in config))
       const loaded = (prepared.drivesToEject ?? []).filter((key) => config[key] !== EMPTY_DRIVE)
@@ -74,12 +74,14 @@ export class RestoreCompletion extends Service {
     {request, route}: PreparedRestore,
     guest: Guest,
     changes: Record<string, string>,
-  ): Promise<string[]> {
+  ): Promise<Prose[]> {
     const words = setArgv(guest.type, guest.vmid, changes)
     const changed =
       route.via === 'ssh' && request.ssh !== undefined
         ? await request.ssh(guest.node, words)
         : await this.configs.change(guest, `change ${guestLabel(guest)}`, changes, {inTask: false})
-    return changed.isOk() ? [] : [`${changed.error.message}. To retry it, run on ${guest.node}: ${shellLine(words)}`]
+    return changed.isOk()
+      ? []
+      : [prose`${changed.error.message}. To retry it, run on ${guest.node}: ${runOn('node', guest.node)`${words}`}`]
   }
 }

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Backup} from '../../domain/backup/backup.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {BackupDownloadRepository, type DownloadOptions} from '../../repositories/storage/backup-download.js'
 import {BackupRepository, type BackupFile} from '../../repositories/storage/backups.js'
 import {Service} from '../service.js'
@@ -29,7 +29,7 @@ export class BackupFileService extends Service {
    */
   find(backup: Backup, wanted: string): ResultAsync<FoundFile, Failure> {
     const names = wanted.split('/').filter((name) => name !== '' && name !== '.')
-    const browse = `To browse the backup: ${shellLine(['homelab', 'proxmox', 'backup', 'files', backup.volume])}`
+    const browse = prose`To browse the backup: ${homelab`proxmox backup files ${backup.volume}`}`
     const unreadable: Failure[] = []
     const search = (entries: BackupFile[]): Promise<FoundFile[]> => this.search(backup, entries, names, unreadable)
     const top = this.pve.service(BackupChangeService).files(backup, '/')

@@ -29,7 +29,14 @@ import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {skippedStorage, stallReason, wasSkipped, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {
+  skippedStorage,
+  stallReason,
+  wasSkipped,
+  type StorageAccess,
+  listingWarning,
+} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 const PARALLEL = 4
 
@@ -37,7 +44,7 @@ export interface BackupPlaces extends StorageAccess {
   readonly storages?: readonly string[]
   readonly node?: string
   /** Lets a search or a prune continue without a skipped storage, and receives the warning. By default, they fail. */
-  readonly onSkipped?: (warning: string) => Promise<void>
+  readonly onSkipped?: (warning: Prose) => Promise<void>
 }
 
 /** The guest that a backup belongs to, which may have been deleted. */
@@ -321,7 +328,12 @@ export class BackupInventoryService extends Service {
 
 /** Names a skipped storage, and the command that lists its backups. */
 export function skippedBackups({node, storage}: Pick<UnlistedStorage, 'node' | 'storage'>): Failure {
-  return skippedStorage(node, storage, 'backup list --storage')
+  return skippedStorage(node, storage, homelab`proxmox backup list --storage ${storage}`)
+}
+
+/** `skippedBackups` as a warning. */
+export function skippedBackupsText(place: Pick<UnlistedStorage, 'node' | 'storage'>): Prose {
+  return listingWarning(skippedBackups(place))
 }
 
 /** A skipped storage may hold the backup that `GUEST@WHEN` means, so choosing another one needs `onSkipped`. */
@@ -334,9 +346,12 @@ async function acceptSkipped(
     if (onSkipped === undefined)
       return err({
         ...skipped,
-        hint: 'Name the backup by its volume ID. To list the other storages: homelab proxmox backup list',
+        hint: sentences(
+          skipped.hint,
+          prose`Name the backup by its volume ID. To list the other storages: ${homelab`proxmox backup list`}`,
+        ),
       })
-    await onSkipped(skipped.message)
+    await onSkipped(skippedBackupsText(place))
   }
 
   return ok()
@@ -448,7 +463,7 @@ function noGuest(name: string, guests: readonly Guest[]): Failure {
   const nameless = namelessHint(guests, undefined)
   const useVmid = nameless ?? 'Use the VMID of a deleted guest'
   return failure('not-found', `guest "${name}" not found`, {
-    hint: `${useVmid}. To list all backups: homelab proxmox backup list`,
+    hint: prose`${useVmid}. To list all backups: ${homelab`proxmox backup list`}`,
     details: {name},
     ...(nameless !== undefined && {isDefinite: false}),
   })
@@ -457,7 +472,7 @@ function noGuest(name: string, guests: readonly Guest[]): Failure {
 function noVolume(volume: string): Failure {
   return failure('not-found', `backup "${volume}" not found`, {
     isDefinite: true,
-    hint: 'To list all backups: homelab proxmox backup list',
+    hint: prose`To list all backups: ${homelab`proxmox backup list`}`,
     details: {volume},
   })
 }
@@ -466,7 +481,7 @@ function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Fai
   return failure(
     'not-found',
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,
-    {hint: 'To see the state of the nodes: homelab proxmox cluster status', details: {unseen}},
+    {hint: prose`To see the state of the nodes: ${homelab`proxmox cluster status`}`, details: {unseen}},
   )
 }
 

@@ -7,7 +7,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {PreparedRestore} from './restore-request.js'
 
 /** Returns why a guest must not be overwritten now. */
@@ -27,32 +27,32 @@ export function refusalInPlace(
       ? `the backup is from an earlier ${guestNoun(target.type)} with the same VMID`
       : `the backup is of another guest with VMID ${target.vmid}`
     return failure('conflict', `cannot overwrite ${label}: ${why}`, {
-      hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(backup.volume)} --in-place`,
+      hint: prose`Restore a copy: --as NAME. To overwrite it: ${homelab`proxmox backup restore ${backup.volume} --in-place`}`,
       details: {...details, reason: 'other-guest'},
     })
   }
 
   if (config['protection'] === 1 || config['protection'] === '1') {
     return failure('protected', `${label} is protected`, {
-      hint: `Remove the protection first: homelab proxmox ${topicOf(target.type)} config set ${target.vmid} protection=no`,
+      hint: prose`Remove the protection first: ${homelab`proxmox ${topicOf(target.type)} config set ${target.vmid} protection=no`}`,
       details: {...details, reason: 'guest-protected'},
     })
   }
 
   if (config['lock'] !== undefined) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
-      hint: `Wait for the operation to end, or remove the lock: homelab proxmox ${topicOf(target.type)} unlock ${target.vmid}`,
+      hint: prose`Wait for the operation to end, or remove the lock: ${homelab`proxmox ${topicOf(target.type)} unlock ${target.vmid}`}`,
       details: {...details, reason: 'guest-locked', lock: config['lock']},
     })
   }
 
   if (target.haState !== undefined && target.haState !== 'ignored') {
-    const setState = `homelab proxmox ha set ${target.vmid} --state`
+    const setState = (state: string) => homelab`proxmox ha set ${target.vmid} --state ${state}`
     // States such as `migrate` and `error` cannot be requested.
     const powerState = running ? 'started' : 'stopped'
     const state = ['disabled', 'started', 'stopped'].includes(target.haState) ? target.haState : powerState
     return failure('refused', `${label} is managed by high availability`, {
-      hint: `To exclude it from HA for now: ${setState} ignored. To put it back after the restore: ${setState} ${state}`,
+      hint: prose`To exclude it from HA for now: ${setState('ignored')}. To put it back after the restore: ${setState(state)}`,
       details: {...details, reason: 'used-by-ha'},
     })
   }
@@ -64,7 +64,7 @@ export function refusalInPlace(
       'refused',
       `cannot overwrite ${label}: this deletes ${volumes}, which the safety copy does not include`,
       {
-        hint: `Restore a copy: --as NAME. To delete the data: homelab proxmox backup restore ${shellWord(backup.volume)} --in-place --no-safety-copy`,
+        hint: prose`Restore a copy: --as NAME. To delete the data: ${homelab`proxmox backup restore ${backup.volume} --in-place --no-safety-copy`}`,
         details: {...details, reason: 'not-in-safety-copy', disks: lost.map(({key}) => key)},
       },
     )

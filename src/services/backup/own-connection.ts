@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {cardsOf, configuredInterfaces} from '../../domain/guest/address.js'
 import {isLoopback, parseCidr, parseIp} from '../../domain/text/ip-address.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {AddressService} from '../guest/addresses.js'
@@ -29,7 +30,7 @@ export async function checkNotOwnConnection(pve: Pve, guest: Guest): Promise<Res
     'refused',
     `cannot overwrite ${guestLabel(guest)}: the connection to Proxmox VE goes through it (${address})`,
     {
-      hint: 'Log in to a node directly: homelab auth login https://NODE:8006 --name direct. If you already do, the guest wrongly claims that address, so stop it first',
+      hint: prose`Log in to a node directly: ${homelab`auth login https://NODE:8006 --name direct`}. If you already do, the guest wrongly claims that address, so stop it first`,
       details: {vmid: guest.vmid, node: guest.node, address, reason: 'own-connection'},
     },
   )

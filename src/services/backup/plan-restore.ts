@@ -34,10 +34,11 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {TakenCheck} from '../create/taken.js'
 import {cardsOf} from '../../domain/guest/address.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import {isPuttingBack, restoreSpace} from './restore-space.js'
 
-const OTHER_STORAGE = 'Choose a storage for the disks with --storage. See: homelab proxmox storage list'
+export const OTHER_STORAGE = prose`Choose a storage for the disks with --storage. See: ${homelab`proxmox storage list`}`
 
 const UNCHECKED: RestoreSpace = {mayNotFit: false, reserves: new Map(), warnings: []}
 
@@ -168,7 +169,7 @@ export class RestorePreparation extends Service {
   }
 
   /** A copy on another bridge only gets warnings, because `--bridge` usually names an isolated network. */
-  async #inheritedAddresses({kind, plan, request, resources, type}: Draft): Promise<Result<string[], Failure>> {
+  async #inheritedAddresses({kind, plan, request, resources, type}: Draft): Promise<Result<Prose[], Failure>> {
     if (kind !== 'copy' || request.isIsolatedLater === true) return ok([])
     const copy = {type, name: plan.name, config: plan.saved.values, overrides: plan.parameters}
     const start = (request.start === true || request.live) && request.settings.bridge === undefined
@@ -212,7 +213,7 @@ export class RestorePreparation extends Service {
         ? yield* await this.pve.service(SafetyCopies).place(target, config, base)
         : undefined
 
-      const warnings: string[] = []
+      const warnings: Prose[] = []
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
       warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
@@ -292,7 +293,7 @@ function kindOf(
     return err(
       existing === undefined
         ? failure('not-found', `the ${guestNoun(type)} ${vmid} does not exist any more`, {
-            hint: `To restore it: homelab proxmox backup restore ${shellWord(backup.volume)} --vmid ${vmid}`,
+            hint: prose`To restore it: ${homelab`proxmox backup restore ${backup.volume} --vmid ${vmid}`}`,
             details: {vmid},
           })
         : failure(
@@ -327,7 +328,7 @@ function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Fa
   const name = otherName(request, guest)
   if (name === undefined) return undefined
   return failure('conflict', `cannot overwrite ${guestLabel(guest)}: it is not called "${name}"`, {
-    hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(volume)} --in-place`,
+    hint: prose`Restore a copy: --as NAME. To overwrite it: ${homelab`proxmox backup restore ${volume} --in-place`}`,
     details: {vmid: guest.vmid, node: guest.node, reason: 'other-guest'},
   })
 }
@@ -359,8 +360,8 @@ function uploadInPlace(backup: Backup): Failure {
   })
 }
 
-function uploadHint({volume}: Backup): string {
-  return `To restore it with a free VMID: homelab proxmox backup restore ${shellWord(volume)} --keep-identity`
+function uploadHint({volume}: Backup): Prose {
+  return prose`To restore it with a free VMID: ${homelab`proxmox backup restore ${volume} --keep-identity`}`
 }
 
 function notLive(backup: Backup): Failure {

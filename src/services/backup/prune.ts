@@ -1,5 +1,4 @@
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
@@ -17,7 +16,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {BackupRepository, type BackupVolume, type PruneEntry} from '../../repositories/storage/backups.js'
 import {BackupChangeService} from './change.js'
-import {backupStoragesToList, skippedBackups, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
+import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -25,6 +24,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 interface PruneRequest {
   readonly places: BackupPlaces
@@ -109,7 +109,7 @@ export class BackupPruneService extends Service {
     if (wrong.length > 0) {
       if (sent.isErr()) return err(sent.error)
       return fail('task-failed', `the backups on ${storage} are not as expected after pruning`, {
-        hint: `For the log: homelab proxmox task log ${shellWord(sent.value)}`,
+        hint: prose`For the log: ${homelab`proxmox task log ${sent.value}`}`,
         upid: sent.value,
         details: {reason: 'not-as-planned', volumes: wrong.map(({volume}) => volume)},
       })
@@ -129,7 +129,7 @@ export class BackupPruneService extends Service {
       const planned = await this.planOne(place, request, guests)
       if (planned.isOk()) plans.push(...planned.value)
       else if (onSkipped === undefined || !wasSkipped(planned.error)) return err(planned.error)
-      else await onSkipped(skippedBackups({node: place.nodes[0] ?? '', storage: place.storage}).message)
+      else await onSkipped(skippedBackupsText({node: place.nodes[0] ?? '', storage: place.storage}))
     }
 
     return ok(plans.sort((a, b) => a.vmid - b.vmid))
@@ -351,7 +351,7 @@ function unprotectedUpload(listed: readonly BackupVolume[], entries: readonly Pr
     'refused',
     `the upload ${volume} is not protected, so it would count as a backup of another guest; nothing was deleted`,
     {
-      hint: `Delete it, or protect it: homelab proxmox backup protect ${shellWord(volume)}`,
+      hint: prose`Delete it, or protect it: ${homelab`proxmox backup protect ${volume}`}`,
       details: {reason: 'unprotected-upload', volume},
     },
   )

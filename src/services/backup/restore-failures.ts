@@ -6,7 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {isUnreadableBackup} from '../../domain/restore-test/blame.js'
 import {RESTORE_FAILED} from '../../domain/restore-test/recorded.js'
 import {reasonOf} from '../../domain/restore-test/rules.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, inSequence, prose, sentences} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fullLogHint} from '../task/causes.js'
@@ -42,13 +42,13 @@ export async function withLeftovers(
     at === undefined
       ? [
           'Nothing was left behind',
-          `An incomplete ${noun} ${vmid} was left behind. To delete it: homelab proxmox ${topicOf(type)} delete ${vmid} --yes`,
+          prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`}`,
         ]
       : [`The ${noun} ${vmid} was deleted`, `The ${noun} ${vmid} is stopped, and may be incomplete`]
   const state = gone ? ifGone : ifLeft
   return {
     ...failed,
-    hint: [failed.hint, state].filter(Boolean).join('. '),
+    hint: sentences(failed.hint, state),
     details: {...failed.details, vmid, node, leftBehind: !gone},
   }
 }
@@ -56,11 +56,11 @@ export async function withLeftovers(
 /** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
 export function withStartHint(failed: Failure, {type, vmid}: Guest): Failure {
   const noun = guestNoun(type)
-  const start = `homelab proxmox ${topicOf(type)} start ${vmid}`
+  const start = homelab`proxmox ${topicOf(type)} start ${vmid}`
   const hint =
     failed.upid !== undefined && isTaskStillRunning(failed)
-      ? `The task is still running, and the ${noun} is stopped. To start it afterwards: homelab proxmox task wait ${shellWord(failed.upid)} && ${start}`
-      : `The ${noun} is stopped. To start it: ${start}`
+      ? prose`The task is still running, and the ${noun} is stopped. To start it afterwards: ${inSequence(homelab`proxmox task wait ${failed.upid}`, start)}`
+      : prose`The ${noun} is stopped. To start it: ${start}`
   return {...failed, hint}
 }
 
@@ -79,16 +79,16 @@ export async function afterRollback(
 ): Promise<Failure> {
   const {node, type, vmid} = target
   const details = {...failed.details, vmid, node, safetyCopy: copy.volume}
-  const log = failed.upid === undefined ? [] : [fullLogHint(failed.upid)]
+  const log = failed.upid === undefined ? '' : fullLogHint(failed.upid)
   if (rollback.isOk()) {
-    const otherBackup = [...log, `To choose another backup: homelab proxmox backup list ${vmid}`].join('. ')
+    const otherBackup = sentences(log, prose`To choose another backup: ${homelab`proxmox backup list ${vmid}`}`)
     const hint = failed.kind === 'no-capacity' ? NO_SPACE_HINT : otherBackup
     const message = `${failed.message}; ${guestLabel(target)} ${rollback.value}`
     return withKeptCopy({...failed, kind: 'rolled-back', message, hint, details}, copy)
   }
 
   const message = `${failed.message}; the rollback failed too: ${rollback.error.message}`
-  const stuck: Failure = {...failed, kind: 'rollback-failed', message, hint: log.join('. '), details}
+  const stuck: Failure = {...failed, kind: 'rollback-failed', message, hint: log, details}
   if (isTaskStillRunning(rollback.error)) return {...rollback.error, kind: stuck.kind, message, details}
   // The guest is intact, and only its start failed.
   if (rollback.error.details?.['restored'] === true) return withKeptCopy(withStartHint(stuck, target), copy)
@@ -103,7 +103,7 @@ export function withKeptCopy(failed: Failure, copy: BackupMade | undefined): Fai
   if (copy === undefined) return failed
   return {
     ...failed,
-    hint: [failed.hint, `The safety copy is kept: ${copy.volume}`].filter(Boolean).join('. '),
+    hint: sentences(failed.hint, `The safety copy is kept: ${copy.volume}`),
     details: {...failed.details, safetyCopy: copy.volume},
   }
 }
@@ -114,11 +114,11 @@ export function withKeptCopy(failed: Failure, copy: BackupMade | undefined): Fai
  */
 export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined, starts = false): Failure {
   if (copy === undefined) return failed
-  const how = failed.details?.['leftBehind'] === false ? `--vmid ${copy.vmid}` : '--in-place --no-safety-copy'
-  const back = `To restore the previous state: homelab proxmox backup restore ${shellWord(copy.volume)} ${how}${starts ? ' --start' : ''}`
+  const how = failed.details?.['leftBehind'] === false ? ['--vmid', copy.vmid] : ['--in-place', '--no-safety-copy']
+  const back = prose`To restore the previous state: ${homelab`proxmox backup restore ${copy.volume} ${how} ${starts ? ['--start'] : []}`}`
   return {
     ...failed,
-    hint: [failed.hint, back].filter(Boolean).join('. '),
+    hint: sentences(failed.hint, back),
     details: {...failed.details, safetyCopy: copy.volume},
   }
 }

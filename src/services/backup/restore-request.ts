@@ -5,6 +5,7 @@ import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
 import type {TestRecord} from '../../domain/restore-test/recorded.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
 import type {RestoreRoute} from './restore-route.js'
@@ -65,7 +66,7 @@ export interface RestoreSpace {
   readonly mayNotFit: boolean
   /** By storage, for tests and for restores in place. */
   readonly reserves: ReadonlyMap<string, ReserveLimits>
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 /** A validated restore. */
@@ -89,7 +90,7 @@ export interface PreparedRestore {
   readonly running: boolean
   readonly space: RestoreSpace
   readonly resources: ClusterResources
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 /** A restore whose node is chosen, but not yet whether it runs through the API or over SSH. */

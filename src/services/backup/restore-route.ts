@@ -15,7 +15,7 @@ import {
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {joinProse, inSequence, prose, runOn, type Advice} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -45,7 +45,7 @@ interface RootRestore {
   /** All lines that give the guest access to the node. A plan must show them, because they come from the backup. */
   readonly nodeAccess: readonly string[]
   /** The equivalent command for a root shell on the node. */
-  readonly command: string
+  readonly command: Advice
 }
 
 interface RouteOptions {
@@ -94,11 +94,9 @@ export function restoreRoute(
     const id = vmid ?? 'VMID'
     const disks = type === 'qemu' ? passedThroughDisks(kept) : {}
     const changes = {...disks, ...(removed.length > 0 && {delete: removed.join(',')})}
-    const commands = [
-      restoreArgv(type, volume, id, parameters),
-      ...(Object.keys(changes).length > 0 ? [setArgv(type, id, changes)] : []),
-    ]
-    const command = commands.map((words) => shellLine(words)).join(' && ')
+    const onNode = runOn('node', node)
+    let command = onNode`${restoreArgv(type, volume, id, parameters)}`
+    if (Object.keys(changes).length > 0) command = inSequence(command, onNode`${setArgv(type, id, changes)}`)
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
     const obstacle = needs.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
     if (obstacle !== undefined)
@@ -167,9 +165,9 @@ function rootOnly({command, needs}: RootRestore, node: string, obstacle: ShellOb
   return failure('permission', `only root@pam can restore ${settingNames(needs)}, and ${obstacle.reason}`, {
     hint: withSshHint(
       obstacle.hint,
-      `Allow SSH as root to ${node}, or log in as root@pam with a password. Or run on ${node}, while the guest is stopped: ${command}`,
+      prose`Allow SSH as root to ${node}, or log in as root@pam with a password. Or run on ${node}, while the guest is stopped: ${command}`,
     ),
-    details: {reason: 'root-only', node, settings: needs, command},
+    details: {reason: 'root-only', node, settings: needs, command: String(command)},
   })
 }
 
@@ -179,17 +177,19 @@ function rootOnly({command, needs}: RootRestore, node: string, obstacle: ShellOb
  */
 async function missingIdRanges(idmap: string | undefined, node: string, ssh?: NodeShell): Promise<Failure | undefined> {
   if (idmap === undefined || ssh === undefined) return undefined
-  const commands: string[] = []
+  const commands: Advice[] = []
   for (const kind of ['u', 'g'] as const) {
     const file = `/etc/sub${kind}id`
     const granted = await ssh(node, nodeCommand('readIdRanges', file))
     if (granted.isErr()) break
-    commands.push(...ungrantedRanges(idmap, kind, granted.value).map((range) => `echo root:${range} >> ${file}`))
+    commands.push(
+      ...ungrantedRanges(idmap, kind, granted.value).map((range) => runOn('node', node)`echo root:${range} >> ${file}`),
+    )
   }
 
   if (commands.length === 0) return undefined
   return failure('refused', `lxc.idmap uses IDs that /etc/subuid or /etc/subgid of ${node} does not grant to root`, {
-    hint: `Run on ${node}, then try again: ${commands.join('; ')}`,
+    hint: prose`Run on ${node}, then try again: ${joinProse(commands, '; ')}`,
     details: {reason: 'missing-id-range', node},
   })
 }

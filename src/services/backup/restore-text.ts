@@ -1,8 +1,8 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
 import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {utcText} from '../../domain/time/zone.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
@@ -54,27 +54,28 @@ export function rootSteps(node: string, settings: readonly string[]): string[] {
   return [heading, ...settings.map((line) => `  ${line}`)]
 }
 
-export function restoredText(restored: RestoreFacts): string {
+export function restoredText(restored: RestoreFacts): Prose {
   const {differences = [], leftOutMounts = [], node, safetyCopy, source, status, unpluggedNics = []} = restored
-  return [
+  const lines = [
     `${guestLabel(restored)} on ${node} restored from ${source.volume}, ${status}`,
     ...(safetyCopy === undefined ? [] : safetyCopyLines(safetyCopy, status)),
-    ...unpluggedNics.map((key) => `${key} is disconnected; to connect it: ${nicCommand(restored, key)}`),
+    ...unpluggedNics.map((key) => prose`${key} is disconnected; to connect it: ${nicCommand(restored, key)}`),
     ...leftOutMounts.map(({key, source: from}) => `${key} is missing: it mounted ${from} of the node`),
     ...differences.map((difference) => differenceText(difference)),
-  ].join('\n')
+  ]
+  return joinProse(lines, '\n')
 }
 
-function safetyCopyLines({volume}: Pick<BackupMade, 'volume'>, status: string): string[] {
-  const stop = status === 'stopped' ? '' : ' --stop'
+function safetyCopyLines({volume}: Pick<BackupMade, 'volume'>, status: string): Prose[] {
+  const stop = status === 'stopped' ? [] : ['--stop']
   const needsTest = parseBackupVolume(volume)?.server === true
-  const test = needsTest ? `homelab proxmox backup test ${shellWord(volume)} --full; ` : ''
+  const test = needsTest ? prose`${homelab`proxmox backup test ${volume} --full`}; ` : ''
   return [
     `safety copy of the previous state: ${volume}`,
-    `to restore it: ${test}homelab proxmox backup restore ${shellWord(volume)} --in-place${stop}`,
+    prose`to restore it: ${test}${homelab`proxmox backup restore ${volume} --in-place ${stop}`}`,
   ]
 }
 
-function nicCommand({type, vmid}: RestoreFacts, key: string): string {
-  return `homelab proxmox ${topicOf(type)} nic set ${vmid} ${key} --link-up`
+function nicCommand({type, vmid}: RestoreFacts, key: string): Prose {
+  return homelab`proxmox ${topicOf(type)} nic set ${vmid} ${key} --link-up`
 }

@@ -36,6 +36,7 @@ import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
 import {PoolGuard} from '../storage/pool-guard.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {restoreWrites} from './restore-space.js'
 import type {BackupMade} from './verify.js'
 
@@ -53,7 +54,7 @@ export interface RestoredGuest extends GuestOnNode {
   readonly emptyVolumes?: readonly string[]
   /** The restored settings that differ from the backup. */
   readonly differences?: readonly Difference[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** A restore as `--dry-run` prints it. */
@@ -170,7 +171,7 @@ export class BackupRestoreService extends Service {
     const {power} = this
     const {backup, request, running} = prepared
     waitOptions.onCritical?.(
-      `${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: homelab proxmox task list --guest ${target.vmid}. To start the guest afterwards: homelab proxmox ${topicOf(target.type)} start ${target.vmid}`,
+      prose`${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: ${homelab`proxmox task list --guest ${target.vmid}`}. To start the guest afterwards: ${homelab`proxmox ${topicOf(target.type)} start ${target.vmid}`}`,
     )
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})
@@ -337,7 +338,7 @@ export class BackupRestoreService extends Service {
         'unexpected',
         `${guestLabel(guest)} was restored, but its configuration is not as expected: ${wrong.join('; ')}`,
         {
-          hint: `The guest was not started. To check it: homelab proxmox ${topicOf(type)} config show ${vmid}`,
+          hint: prose`The guest was not started. To check it: ${homelab`proxmox ${topicOf(type)} config show ${vmid}`}`,
           upid: task.upid,
           details: {reason: 'not-as-planned', vmid, node, wrong},
         },
@@ -361,7 +362,7 @@ export class BackupRestoreService extends Service {
     // A restore test judges its guest by itself, and may have shut it down.
     if (shouldRun && prepared.request.isIsolatedLater !== true && status.unwrapOr('unknown') === 'stopped') {
       return fail('task-failed', `${guestLabel(guest)} was restored and started, but has stopped again`, {
-        hint: `To list its tasks: homelab proxmox task list --guest ${vmid}`,
+        hint: prose`To list its tasks: ${homelab`proxmox task list --guest ${vmid}`}`,
         details: {vmid, node, restored: true},
       })
     }

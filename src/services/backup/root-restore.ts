@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import {findLostTask} from '../operation/repeat.js'
@@ -35,7 +36,7 @@ export async function startAsRoot(
     if (late !== undefined) return ok(late)
     if (ended.isErr()) return err(ended.error)
     return fail('outcome-unknown', `${words[0]} ended on ${node}, but its task was not found`, {
-      hint: `To find the task: homelab proxmox task list --node ${node} --type ${type}`,
+      hint: prose`To find the task: ${homelab`proxmox task list --node ${node} --type ${type}`}`,
     })
   }
 }

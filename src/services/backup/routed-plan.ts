@@ -8,6 +8,7 @@ import {defined} from '../../domain/defined.js'
 import {readDisk} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {GIB} from '../../domain/units.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
@@ -93,7 +94,7 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
 function sharedMount(key: string, {values}: SavedConfig): Failure {
   const value = values[key] ?? ''
   return failure('refused', `the container mounts a directory of its node with a raw LXC option: ${key}: ${value}`, {
-    hint: 'Restore it with an API token, which leaves such options out. To keep them: homelab proxmox backup restore VOLUME --as NAME --keep-mounts',
+    hint: prose`Restore it with an API token, which leaves such options out. To keep them: ${homelab`proxmox backup restore VOLUME --as NAME --keep-mounts`}`,
     details: {reason: 'raw-mount', key, value},
   })
 }

@@ -1,5 +1,4 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {excludedDisks, type ExcludedDisk} from '../../domain/backup/coverage.js'
 import {failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
@@ -22,12 +21,13 @@ import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /** How many times a backup follows a migrating guest to another node. */
 const MAX_MOVES = 4
 /** The lock that a running backup holds. Unlike other locks, it is released when that backup ends. */
 const BACKUP_LOCK = 'backup'
-const UNPROTECT = 'homelab proxmox backup protect --off'
+const unprotectCommand = (volume: string) => homelab`proxmox backup protect --off ${volume}`
 
 /** A backup as `--dry-run` prints it. */
 export interface BackupPreview extends Pick<Guest, 'name' | 'node' | 'type' | 'vmid'> {
@@ -98,9 +98,9 @@ export class BackupRunService extends Service {
       this.run(guest, request, options, onBusy).map((made) => {
         if ('volume' in made) for (const text of made.warnings ?? []) options.onWarning?.(text)
         if (made.adopted === true && request.protected === true) {
-          const volume = 'volume' in made ? shellWord(made.volume) : 'VOLUME'
+          const volume = 'volume' in made ? made.volume : 'VOLUME'
           options.onWarning?.(
-            `the backup of ${guestLabel(guest)} was already running, so this command did not protect it. To protect it: homelab proxmox backup protect ${volume}`,
+            prose`the backup of ${guestLabel(guest)} was already running, so this command did not protect it. To protect it: ${homelab`proxmox backup protect ${volume}`}`,
           )
         }
 
@@ -190,7 +190,7 @@ export class BackupRunService extends Service {
     const {volume, warnings = []} = made.value
     const changed = await this.#changes.protect({...made.value, protected: true, shared: state.shared}, false)
     if (changed.isOk()) return made
-    const warning = `the backup is still protected (${changed.error.message}). To let it expire: ${UNPROTECT} ${shellWord(volume)}`
+    const warning = prose`the backup is still protected (${changed.error.message}). To let it expire: ${unprotectCommand(volume)}`
     return ok({...made.value, warnings: [...warnings, warning]})
   }
 
@@ -233,13 +233,13 @@ export class BackupRunService extends Service {
 /** Explains the temporary protection if it caused a failure, or may outlast the command. */
 function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageState): Failure {
   if (failed.message.includes('number of protected backups')) {
-    const hint = `Without Datastore.Allocate on ${storage}, a backup beyond the retention limit must be protected while it is made. Delete or unprotect a protected backup, or raise max-protected-backups. To list the backups: homelab proxmox backup list ${vmid}`
+    const hint = prose`Without Datastore.Allocate on ${storage}, a backup beyond the retention limit must be protected while it is made. Delete or unprotect a protected backup, or raise max-protected-backups. To list the backups: ${homelab`proxmox backup list ${vmid}`}`
     return {...failed, hint}
   }
 
   if (!isOutcomeUnknown(failed)) return failed
-  const hint = `If the backup completes, it stays protected. To let it expire: ${UNPROTECT} VOLUME`
-  return {...failed, hint: [failed.hint, hint].filter(Boolean).join('. ')}
+  const hint = prose`If the backup completes, it stays protected. To let it expire: ${unprotectCommand('VOLUME')}`
+  return {...failed, hint: sentences(failed.hint, hint)}
 }
 
 /** @param heldBy the UPID of the running task that holds the lock */
@@ -247,16 +247,16 @@ function locked(guest: Guest, lock: string, heldBy: string | undefined): Failure
   const over =
     lock === BACKUP_LOCK
       ? 'If no backup is running on its node, the lock was left by an interrupted backup'
-      : `Another operation (${lock}) is running, or was interrupted. To list tasks: homelab proxmox task list --guest ${guest.vmid}`
+      : prose`Another operation (${lock}) is running, or was interrupted. To list tasks: ${homelab`proxmox task list --guest ${guest.vmid}`}`
   return failure('locked', `${guestLabel(guest)} is locked (${lock}) and cannot be backed up`, {
-    hint: `${over}. To remove the lock: homelab proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`,
+    hint: prose`${over}. To remove the lock: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`}`,
     details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node, ...(heldBy !== undefined && {heldBy})},
   })
 }
 
 function full(storage: string, node: string): Failure {
   return failure('no-capacity', `storage "${storage}" is full on node ${node}`, {
-    hint: `Choose another storage, or delete old backups: homelab proxmox backup prune --storage ${shellWord(storage)} --keep-last 3 --all --dry-run`,
+    hint: prose`Choose another storage, or delete old backups: ${homelab`proxmox backup prune --storage ${storage} --keep-last 3 --all --dry-run`}`,
     details: {reason: 'storage-full', storage, node},
   })
 }

@@ -7,10 +7,10 @@ import {excludedDisks} from '../../domain/backup/coverage.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {formatSize} from '../../domain/text/size.js'
 import {groupBy} from '../../domain/group-by.js'
 import {hasRecentFullTest} from '../../domain/restore-test/recorded.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {BackupChangeService} from './change.js'
@@ -63,7 +63,7 @@ export class SafetyCopies extends Service {
       'refused',
       `cannot overwrite ${guestLabel(target)}: ${risk}. If that data is damaged, the guest is lost`,
       {
-        hint: `Test the backup first: homelab proxmox backup test ${shellWord(volume)} --full. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`,
+        hint: prose`Test the backup first: ${homelab`proxmox backup test ${volume} --full`}. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`,
         details: {reason: 'no-independent-safety-copy', vmid: target.vmid, node: target.node, volume},
       },
     )
@@ -152,12 +152,10 @@ function dataBytes(disk: DiskLine, volumes: readonly Volume[]): number {
 
 function withoutCopy(target: Guest, {volume}: Backup, failed: Failure): Failure {
   if (failed.kind === 'interrupted') return {...failed, message: 'interrupted; nothing was restored'}
-  const command = `homelab proxmox backup restore ${shellWord(volume)} --in-place --stop --no-safety-copy`
+  const command = homelab`proxmox backup restore ${volume} --in-place --stop --no-safety-copy`
   return {
     ...failed,
     message: `nothing was restored: the safety copy of ${guestLabel(target)} failed: ${failed.message}`,
-    hint: [failed.hint, `To restore without a safety copy, which cannot be undone: ${command}`]
-      .filter(Boolean)
-      .join('. '),
+    hint: sentences(failed.hint, prose`To restore without a safety copy, which cannot be undone: ${command}`),
   }
 }

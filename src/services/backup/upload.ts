@@ -9,7 +9,6 @@ import {nodeCommand, UPLOAD_EXISTS, UPLOAD_STORED} from '../../domain/shell/node
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {bytesSource, type ByteSource} from '../../domain/text/bytes.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {digestOf, hashedSource, unreadable} from '../file/hashed-source.js'
@@ -20,7 +19,8 @@ import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operat
 import {insufficientSpace, StorageCheck} from '../storage/check.js'
 import {measureArchive, readFrom, writeArchive, type NodeArchive} from './archives.js'
 import {BackupInventoryService, skippedBackups} from './find.js'
-import {isSpared} from '../../domain/cluster/stalled.js'
+import {isSpared, listingWarning} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 interface UploadRequest {
   /** The file name, which tells Proxmox VE the guest type, the time and the compression. */
@@ -36,7 +36,7 @@ interface UploadPreview extends NodeArchive {
   readonly sizeBytes: number
   readonly changed: boolean
   /** The command that restores the guest from the upload. */
-  readonly next: string
+  readonly next: Prose
 }
 
 interface UploadedBackup extends UploadPreview, TaskResult {
@@ -84,13 +84,13 @@ export function planBackupUpload(
     if (full !== undefined) return err({...full, hint: 'Free up space, or choose another storage: --storage'})
 
     const isUnmarked = copies.some((copy) => isOn(copy, target) && !hasUploadMark(copy.notes))
-    const warnings = isUnmarked
+    const warnings: Prose[] = isUnmarked
       ? [`${volume} exists without the mark of an upload, so it counts as a backup of the guest with that VMID`]
       : []
-    for (const {message} of skipped) warnings.push(message)
+    for (const cause of skipped) warnings.push(listingWarning(cause))
     const isAmbiguous = copies.some((copy) => copy.volume === volume && !isOn(copy, target))
     const backupWords = isAmbiguous ? [volume, '--backup-node', node] : [volume]
-    const next = `homelab proxmox backup restore ${shellLine(backupWords)} --keep-identity`
+    const next = homelab`proxmox backup restore ${backupWords} --keep-identity`
     const preview = {volume, node, storage, sizeBytes, changed, next}
     const apply = (options: ApplyOptions) => {
       const checksum = changed ? send(pve, pipe, preview, request, options) : compare(pipe, preview, request, options)
@@ -118,7 +118,7 @@ function usableStorages(
     if (named.length === 0) {
       const subject = request.storage === undefined ? 'storage' : `storage "${request.storage}"`
       return fail('not-found', `no ${subject} found on ${request.node ?? 'any node'}`, {
-        hint: 'See: homelab proxmox storage list',
+        hint: prose`See: ${homelab`proxmox storage list`}`,
       })
     }
 
@@ -137,7 +137,7 @@ function usableStorages(
     const reachable = forArchives.filter(({available, node}) => available && !offline.has(node))
     if (reachable.length === 0)
       return fail('refused', `cannot reach storage ${namesOf(forArchives)}`, {
-        hint: 'See: homelab proxmox storage list',
+        hint: prose`See: ${homelab`proxmox storage list`}`,
       })
     const permissions = yield* pve.repository(AccessRepository).permissions()
     const granted = reachable.filter(({storage}) => hasPrivilege(permissions, `/storage/${storage}`, PRIVILEGE))
@@ -145,7 +145,8 @@ function usableStorages(
       return fail('permission', `the upload needs ${PRIVILEGE} on storage ${namesOf(reachable)}`)
     const usable = granted.filter((entry) => request.storage !== undefined || !isSpared(resources, entry))
     const skipped = granted.filter((entry) => !usable.includes(entry)).map(skippedBackups)
-    if (usable.length === 0) return err({...skipped[0]!, hint: 'To upload to it anyway, name it with --storage'})
+    if (usable.length === 0)
+      return err({...skipped[0]!, hint: sentences(skipped[0]!.hint, 'To upload to it anyway, name it with --storage')})
     const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
     return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node))})
   })

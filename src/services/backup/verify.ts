@@ -1,5 +1,4 @@
 import {err, ok, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {ExcludedDisk} from '../../domain/backup/coverage.js'
 import {readBackupLog} from '../../domain/backup/log.js'
 import {volumeOfArchive, type Backup} from '../../domain/backup/backup.js'
@@ -15,6 +14,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** How many times to list the storage, because a new volume can appear after its task has ended. */
 const VOLUME_POLLS = 3
@@ -31,7 +31,7 @@ export interface BackupMade extends GuestOnNode {
   readonly excludedDisks?: readonly ExcludedDisk[]
   /** True if the backup was already running, so that no second one was made. */
   readonly adopted?: true
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** The result of one backup attempt. `moved` means that the guest is on another node, and nothing was done. */
@@ -206,7 +206,7 @@ function noBackup(
     'task-failed',
     `backup of ${guestLabel(guest)} failed: its task ended with ${report.exitStatus}, but storage ${storage} has no new backup`,
     {
-      hint: `For the full log: homelab proxmox task log ${shellWord(report.upid)}`,
+      hint: prose`For the full log: ${homelab`proxmox task log ${report.upid}`}`,
       upid: report.upid,
       taskLog: (log ?? []).slice(-LOG_LINES_ON_FAILURE),
       details: {reason: 'no-backup', vmid: guest.vmid, node: guest.node, storage, exitStatus: report.exitStatus},
@@ -219,7 +219,7 @@ function unseen(guest: Guest, {storage}: StorageState, report: TaskReport, why: 
     'outcome-unknown',
     `cannot check the backup of ${guestLabel(guest)}, whose task ended with ${report.exitStatus}: ${why.message}`,
     {
-      hint: `To check for the backup: homelab proxmox backup list ${guest.vmid} --storage ${shellWord(storage)}`,
+      hint: prose`To check for the backup: ${homelab`proxmox backup list ${guest.vmid} --storage ${storage}`}`,
       upid: report.upid,
       details: {reason: 'not-looked', vmid: guest.vmid, node: guest.node, storage, exitStatus: report.exitStatus},
     },

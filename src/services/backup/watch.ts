@@ -4,8 +4,8 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -64,7 +64,7 @@ export class BackupWatch extends Service {
 
 function nodeGone(node: string, upid: string, what: string): Failure {
   return failure('node-offline', `${what}: node ${node} went offline`, {
-    hint: `To see the state of the nodes: homelab proxmox node list. When the node is back: homelab proxmox task show ${shellWord(upid)}`,
+    hint: prose`To see the state of the nodes: ${homelab`proxmox node list`}. When the node is back: ${homelab`proxmox task show ${upid}`}`,
     upid,
     details: {reason: 'node-gone', node},
   })

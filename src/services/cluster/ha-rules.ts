@@ -3,6 +3,7 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {HaRepository, type NewHaRule} from '../../repositories/cluster/ha.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {GuestService} from '../lookup/guests.js'
@@ -84,7 +85,7 @@ export class HaRuleService extends Service {
         rules.some((rule) => rule.name === name)
           ? failAsync('already-exists', `HA rule "${name}" already exists`, {
               isDefinite: true,
-              hint: 'See: homelab proxmox ha rule list',
+              hint: prose`See: ${homelab`proxmox ha rule list`}`,
             })
           : okAsync(undefined),
       )
@@ -95,7 +96,7 @@ export class HaRuleService extends Service {
         if (strangers.length > 0) {
           const names = strangers.map(({vmid}) => nameIn(guests, vmid))
           return failAsync('refused', `not under HA: ${names.join(', ')}`, {
-            hint: `Put them under HA first: homelab proxmox ha add ${names.join(' ')}`,
+            hint: prose`Put them under HA first: ${homelab`proxmox ha add ${names}`}`,
           })
         }
 
@@ -116,7 +117,7 @@ export class HaRuleService extends Service {
         if (rule === undefined)
           return failAsync('not-found', `HA rule "${name}" not found`, {
             isDefinite: true,
-            hint: 'See: homelab proxmox ha rule list',
+            hint: prose`See: ${homelab`proxmox ha rule list`}`,
           })
         const change: HaRuleChange = {...rule, changed: true}
         return okAsync(

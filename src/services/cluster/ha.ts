@@ -6,6 +6,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {HaRepository, type HaSettings} from '../../repositories/cluster/ha.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
@@ -116,7 +117,7 @@ export class HaService extends Service {
       const clearsError = wanted === 'disabled' || wanted === undefined
       return state === 'error' && !clearsError
         ? fail('task-failed', `HA cannot bring ${guestLabel(guest)} into the state "${wanted}"`, {
-            hint: `Fix the cause, then run: homelab proxmox ha set ${guest.vmid} --state disabled, and repeat it with --state started`,
+            hint: prose`Fix the cause, then run: ${homelab`proxmox ha set ${guest.vmid} --state disabled`}, and repeat it with --state started`,
           })
         : undefined
     }
@@ -124,7 +125,7 @@ export class HaService extends Service {
       why === 'interrupted'
         ? fail(why, 'interrupted; HA is still applying the change')
         : fail(why, `HA has not applied the change to ${guestLabel(guest)} yet: ${state ?? 'not seen'}`, {
-            hint: 'To see its state: homelab proxmox ha list',
+            hint: prose`To see its state: ${homelab`proxmox ha list`}`,
           })
     const {clock} = this
     const end = Math.min(deadline, awakeTime(clock) + LIMIT_MS)

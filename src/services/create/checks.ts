@@ -175,7 +175,7 @@ export function checkNoWait(guest: PlacedGuest, {detach}: ApplyOptions): Result<
   const steps = [...guest.before, ...laterSteps(guest)]
   if (detach !== true || steps.length === 0) return ok(undefined)
   return fail('usage', `--no-wait cannot be combined with further steps: ${steps.join(', ')}`, {
-    hint: `Omit --no-wait, or run these steps later with homelab proxmox ${topicOf(guest.type)} commands`,
+    hint: `Omit --no-wait, or run these steps later with the "proxmox ${topicOf(guest.type)}" commands`,
   })
 }
 

@@ -11,6 +11,7 @@ import {checkVmid} from '../../domain/guest/vmid.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {PoolRepository} from '../../repositories/cluster/pools.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -70,7 +71,7 @@ export interface ClonePreview extends GuestOnNode {
   readonly linked: boolean
   readonly placement: PlacementReport
   readonly commands?: readonly NativeLine[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** The JSON output of `clone`. Without waiting, it has `upid` instead of `status` and `task`. */
@@ -235,7 +236,7 @@ function checkFree(
 function aboutSnapshot(failed: Failure, guest: Guest, snapshot: string): Failure {
   if (failed.kind !== 'not-found' || !failed.message.includes('snapshot')) return failed
   return failure('not-found', `${guestLabel(guest)} has no snapshot "${snapshot}"`, {
-    hint: `See: homelab proxmox snapshot list ${guest.vmid}`,
+    hint: prose`See: ${homelab`proxmox snapshot list ${guest.vmid}`}`,
     details: {reason: 'snapshot-unknown', vmid: guest.vmid, snapshot},
   })
 }

@@ -1,5 +1,4 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
 import {findAppliancesByNode} from '../../domain/file/appliance.js'
 import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-reference.js'
@@ -20,9 +19,9 @@ import {FileTransfers} from '../file/arrival.js'
 import {VolumeFinder} from '../file/find.js'
 import {storagesForContent, requireOci} from '../file/place.js'
 import {wasSkipped} from '../../domain/cluster/stalled.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
-const SEE_TEMPLATES =
-  'To list the templates on your storages: homelab proxmox template files; to list downloadable templates: homelab proxmox template available'
+const SEE_TEMPLATES = prose`To list the templates on your storages: ${homelab`proxmox template files`}; to list downloadable templates: ${homelab`proxmox template available`}`
 
 /** The requested source of a new container. */
 export type ContainerSource =
@@ -139,7 +138,7 @@ export class ContainerSourceService extends Service {
       return this.offered(source, resources, node, options, ofVms(source, template))
     if (container !== undefined) {
       return fail('not-found', `"${source.name}" is a container, not a container template file`, {
-        hint: `Copy it with: homelab proxmox lxc clone ${shellWord(source.name)} NAME`,
+        hint: prose`Copy it with: ${homelab`proxmox lxc clone ${source.name} NAME`}`,
         details: {template: source.name, vmid: container.vmid},
       })
     }
@@ -147,7 +146,7 @@ export class ContainerSourceService extends Service {
     const missing = {
       ...found.error,
       message: `${found.error.message}${node === undefined ? '' : ` on ${node}`}`,
-      hint: `${found.error.hint === undefined ? '' : `${found.error.hint} `}${SEE_TEMPLATES}`,
+      hint: joinProse([found.error.hint, SEE_TEMPLATES], ' '),
     }
     return this.offered(source, resources, node, options, listed.value.skipped ?? missing)
   }
@@ -269,7 +268,7 @@ function fetchTarget(
 function ofVms({name, namedBy}: Extract<ContainerSource, {kind: 'appliance'}>, template: Guest): Failure {
   const who = namedBy === undefined ? '' : ` (from the machine class "${namedBy}")`
   return failure('not-found', `"${name}"${who} is a VM template and cannot be used for a container`, {
-    hint: `Choose a container template: homelab proxmox template files; or create a VM from it: homelab proxmox vm create NAME ${shellWord(name)}`,
+    hint: prose`Choose a container template: ${homelab`proxmox template files`}; or create a VM from it: ${homelab`proxmox vm create NAME ${name}`}`,
     details: {template: name, vmid: template.vmid, ...(namedBy !== undefined && {class: namedBy})},
   })
 }

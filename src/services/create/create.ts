@@ -36,6 +36,7 @@ import {planRootOptions} from './root-options.js'
 import {checkScriptRoute} from './setup-script.js'
 import {importTargets} from '../../domain/device/disks.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {TaskWrites} from '../storage/pool-guard.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
@@ -273,7 +274,7 @@ export function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<Crea
     .service(GuestFinishService)
     .start(setup)
     .map(({status, steps, warnings}) => {
-      for (const text of warnings) setup.options.onWarning?.(`${guest.name}: ${text}`)
+      for (const text of warnings) setup.options.onWarning?.(prose`${guest.name}: ${text}`)
       return createdReport(guest, {vmid: fresh.vmid, status, task, steps: [...downloads, ...steps], warnings})
     })
 }
@@ -297,7 +298,9 @@ function removingOnFailure<T>(
 ): ResultAsync<T, Failure> {
   const {creation, name, node, request, type} = guest
   if (!request.removeOnFailure || options.detach === true) return new ResultAsync(step())
-  const leave = options.onCritical?.(`${name} may be left on ${node}. See: homelab proxmox ${topicOf(type)} list`)
+  const leave = options.onCritical?.(
+    prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
+  )
   const remove = async (cause: Failure): Promise<Failure> => {
     const vmid = cause.details?.['vmid']
     // Without a running task and a VMID, nothing was created yet.

@@ -30,6 +30,7 @@ import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {untrustedSource} from './root-options.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkScriptRoute} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -63,7 +64,7 @@ export interface ExistingGuest extends StartedGuest {
   readonly steps?: readonly FinishStep[]
   /** Settings that are not as requested, and were not changed. */
   readonly differences?: readonly SettingDifference[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 export type ExistingPlan = Plan<ExistingGuest, ExistingGuest>
@@ -242,10 +243,10 @@ export class ExistingGuests extends Service {
     const {status, steps} = finished.value
     // The request may have changed since the first attempt, in settings that only apply at creation.
     const compared = compare(guest, config.value, settings)
-    const warnings = [...finished.value.warnings.map((text) => `${name}: ${text}`), ...(compared.warnings ?? [])]
+    const warnings = [...finished.value.warnings.map((text) => prose`${name}: ${text}`), ...(compared.warnings ?? [])]
     if (finish.isRunning === true && steps.some(({step}) => step === 'configure')) {
-      const reboot = `homelab proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`
-      warnings.push(`${label} was already running, so some settings may need a restart: ${reboot}`)
+      const reboot = homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`
+      warnings.push(prose`${label} was already running, so some settings may need a restart: ${reboot}`)
     }
 
     if (guest.node === mark.migration?.from && settings?.node === undefined)
@@ -319,7 +320,7 @@ export class ExistingGuests extends Service {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
       const topic = topicOf(guest.type)
       return fail('locked', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
-        hint: `Run the command again when the creation task has ended: homelab proxmox task list --node ${guest.node}. If no task is running: homelab proxmox ${topic} unlock ${guest.vmid}, then homelab proxmox ${topic} delete ${guest.vmid}`,
+        hint: prose`Run the command again when the creation task has ended: ${homelab`proxmox task list --node ${guest.node}`}. If no task is running: ${homelab`proxmox ${topic} unlock ${guest.vmid}`}, then ${homelab`proxmox ${topic} delete ${guest.vmid}`}`,
         details: {vmid: guest.vmid, node: guest.node, lock},
       })
     })
@@ -338,8 +339,8 @@ function compare(
   const differences = settings === undefined ? [] : settingDifferences(settings, guest, config)
   if (differences.length === 0) return {}
   const list = differences.map((difference) => differenceText(difference)).join('; ')
-  const show = `homelab proxmox ${topicOf(guest.type)} show ${guest.vmid}`
-  return {differences, warnings: [`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}
+  const show = homelab`proxmox ${topicOf(guest.type)} show ${guest.vmid}`
+  return {differences, warnings: [prose`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}
 }
 
 /** Omits the options that already have their value. A password cannot be compared, so it is always kept. */

@@ -4,7 +4,8 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
-import {closest} from '../../domain/text/suggest.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /**
  * Finds a template by VMID or name. Templates on different nodes can share a name; all are returned, because any of
@@ -35,7 +36,7 @@ export function findTemplate(
   }
 
   if (templates.length > 0) return ok(templates)
-  const seeTemplates = `See: homelab proxmox template list -l type=${type}`
+  const seeTemplates = prose`See: ${homelab`proxmox template list -l type=${type}`}`
   const [other] = called
   if (other !== undefined) {
     const what = other.template ? `is a ${guestNoun(other.type)} template` : 'is not a template'
@@ -46,14 +47,9 @@ export function findTemplate(
   }
 
   const names = guests.filter((guest) => guest.template && guest.type === type).flatMap(({name}) => name ?? [])
-  const near = closest(nameOrId, names)
   const nameless = namelessHint(guests, type)
   return fail('not-found', `template "${nameOrId}" not found`, {
-    hint: [
-      ...(near === undefined ? [] : [`Did you mean "${near}"?`]),
-      ...(nameless === undefined ? [] : [`${nameless}.`]),
-      seeTemplates,
-    ].join(' '),
+    hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, seeTemplates)}`,
     details: {template: nameOrId},
   })
 }

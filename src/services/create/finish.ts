@@ -31,6 +31,7 @@ import type {NodeShell} from '../node/node-shell.js'
 import {runSetupScript, withSavedLog, type SetupScript} from './setup-script.js'
 import {importWrites, PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -104,7 +105,7 @@ export interface FinishStep {
 interface Finished {
   readonly status: string
   readonly steps: readonly FinishStep[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 /** True if the configuration of a new guest must be read, to check or to change it. */
@@ -124,7 +125,7 @@ export interface Setup {
   /** The step that is running, which a failure names. */
   at: FinishStep['step']
   readonly steps: FinishStep[]
-  readonly warnings: string[]
+  readonly warnings: Prose[]
 }
 
 /**
@@ -167,7 +168,7 @@ export class GuestFinishService extends Service {
   private async guarded<T>(setup: Setup, run: () => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> {
     const {finish, guest, options} = setup
     const leave = finish.removeOnFailure
-      ? options.onCritical?.(`${guestLabel(guest)} remains on ${guest.node}. To remove it: ${removal(guest)}`)
+      ? options.onCritical?.(prose`${guestLabel(guest)} remains on ${guest.node}. To remove it: ${removal(guest)}`)
       : undefined
     const result = await new ResultAsync(run()).mapErr((cause) => this.settle(setup, cause))
     leave?.()
@@ -243,7 +244,7 @@ export class GuestFinishService extends Service {
     const options = Object.keys(defaults.options).join(' and ')
     const command = defaultsCommand(setup.guest.vmid, defaults)
     setup.warnings.push(
-      `${options} could not be set, so the VM may be unreachable. Grant VM.Config.Cloudinit, and run: ${command}`,
+      prose`${options} could not be set, so the VM may be unreachable. Grant VM.Config.Cloudinit, and run: ${command}`,
     )
     return ok(undefined)
   }
@@ -426,7 +427,7 @@ export class GuestFinishService extends Service {
     return {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
-      hint: [cause.hint, seedNote, nextStep(guest, finish, at, cause)].filter(Boolean).join('. '),
+      hint: sentences(cause.hint, seedNote, nextStep(guest, finish, at, cause)),
       details: detailsOf(guest, {at, done, cause}),
     }
   }
@@ -451,7 +452,7 @@ export class GuestFinishService extends Service {
       ...cause,
       kind: kindOr('rollback-failed'),
       message: `${label} remains on ${guest.node}: the step "${at}" failed (${cause.message}), and so did the removal (${removed.error.message})`,
-      hint: `Remove it with: ${removal(guest)}`,
+      hint: prose`Remove it with: ${removal(guest)}`,
       details,
     }
   }
@@ -506,11 +507,11 @@ interface BrokenCreation {
   readonly cause: Failure
 }
 
-function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): string {
+function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): Prose {
   if (cause.details?.['reason'] === 'first-boot-failed') return recreateHint(guest)
   const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
   if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
-  return `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
+  return prose`Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }
 
 function completeStep({at, steps}: Setup, task?: TaskReport): void {
@@ -526,8 +527,8 @@ function mayBeOutdated({kind}: Failure): boolean {
   return kind === 'digest-changed' || kind === 'outcome-unknown'
 }
 
-function removal({type, vmid}: FreshGuest): string {
-  return `homelab proxmox ${topicOf(type)} delete ${vmid} --yes`
+function removal({type, vmid}: FreshGuest): Prose {
+  return homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`
 }
 
 function detailsOf({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): Record<string, unknown> {

@@ -4,6 +4,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {SeedRequest} from '../../domain/guest-config/seed.js'
 import {defaultFileStorage} from '../../domain/storage/choose.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -58,7 +59,7 @@ export function seedStorage(
     const usual = defaultFileStorage(storages)?.storage
     if (usual === undefined) {
       return fail('refused', `${purposeOf(seed)} needs a storage for ISO images on ${node}`, {
-        hint: 'Add the content type "iso" to a directory storage. See: homelab proxmox storage list',
+        hint: prose`Add the content type "iso" to a directory storage. See: ${homelab`proxmox storage list`}`,
         details: {node},
       })
     }
@@ -87,7 +88,7 @@ function checkConfig({config: {cicustom, citype = 'nocloud', ostype}}: PlannedVm
 function missingPrivileges(seed: SeedRequest, privileges: readonly string[], path: string): Result<never, Failure> {
   const command = seed.isTemplate ? 'template build' : 'vm create --user-data'
   return fail('permission', `${purposeOf(seed)} needs ${privileges.join(', ')} on ${path}`, {
-    hint: `To see the commands that grant this: homelab auth role "${command}"`,
+    hint: prose`To see the commands that grant this: ${homelab`auth role ${command}`}`,
     details: {path, privileges},
   })
 }

@@ -9,7 +9,6 @@ import {attachedSeed, seedFileName} from '../../domain/guest-config/seed-volume.
 import {seedImage} from '../../domain/guest-config/seed.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {bytesSource} from '../../domain/text/bytes.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -23,6 +22,7 @@ import {TaskService} from '../task/tasks.js'
 import {waitForCloudInit, type FirstBoot} from './cloud-init-wait.js'
 import {seedStorage} from './first-boot-checks.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -79,7 +79,7 @@ export function completeFirstBoot(
   vm: GuestOnNode,
   boot: FirstBoot,
   options: WaitOptions,
-): ResultAsync<string[], Failure> {
+): ResultAsync<Prose[], Failure> {
   return safeTry(async function* () {
     const guests = pve.repository(GuestRepository)
     const seeds = pve.service(SeedImages)
@@ -99,10 +99,10 @@ export function completeFirstBoot(
     }
 
     if (end === 'unknown') {
-      const eject = `homelab proxmox vm config set ${vm.vmid} ${shellWord(`${seed.key}=${drive}`)}`
+      const eject = homelab`proxmox vm config set ${vm.vmid} ${seed.key}=${drive}`
+      const remove = inSequence(eject, seedDeleteCommand(vm.node, seed.volume))
       return ok([
-        `the end of the first boot cannot be seen, so the seed image ${seed.volume} stays attached until "vm delete". ` +
-          `To remove it earlier: ${eject} && ${seedDeleteCommand(vm.node, seed.volume)}`,
+        prose`the end of the first boot cannot be seen, so the seed image ${seed.volume} stays attached until "vm delete". To remove it earlier: ${remove}`,
       ])
     }
 
@@ -112,17 +112,18 @@ export function completeFirstBoot(
     yield* seeds.delete(vm.node, [seed.volume], options)
     if (end.length === 0) return ok([])
     return fail('check-failed', `cloud-init failed: ${end.join('; ')}`, {
-      hint: `See its log: ${await logCommand(pve, vm, options)}`,
+      hint: prose`See its log: ${await logCommand(pve, vm, options)}`,
       details: {...CANNOT_RESUME, cloudInitErrors: end, logFile: LOG_FILE},
     })
   })
 }
 
 /** A command that shows cloud-init's log. SELinux can deny this file to an agent that runs other commands. */
-async function logCommand(pve: Pve, vm: GuestOnNode, options: WaitOptions): Promise<string> {
+async function logCommand(pve: Pve, vm: GuestOnNode, options: WaitOptions): Promise<Prose> {
   const read = await pve.service(GuestProbe).run(vm, ['head', '-c', '1', LOG_FILE], options)
-  const asRoot = read.isOk() && read.value.exitCode === 0 ? `exec ${vm.vmid} --` : `ssh ${vm.vmid} -- sudo`
-  return `homelab proxmox vm ${asRoot} tail -n 50 ${LOG_FILE}`
+  return read.isOk() && read.value.exitCode === 0
+    ? homelab`proxmox vm exec ${vm.vmid} -- tail -n 50 ${LOG_FILE}`
+    : homelab`proxmox vm ssh ${vm.vmid} -- sudo tail -n 50 ${LOG_FILE}`
 }
 
 /** The state of the user data in a guest's marker. */

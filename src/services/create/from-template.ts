@@ -20,6 +20,7 @@ import {missing, mostlyEmpty, type VolumeSpaceNeed} from '../../domain/placement
 import {placeClone, type Candidate, type CloneRoutes, type Placement} from '../../domain/placement/placement.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {noLinkedClones, type StorageRule} from '../../domain/snapshot/limits.js'
+import {prose} from '../../domain/text/advice.js'
 import {isTrueWord} from '../../domain/text/property-string.js'
 import {Secret} from '../../domain/text/secret.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -307,7 +308,7 @@ function placedClone(
 /** With `--no-wait`, no step follows the clone task, so the user must set the defaults. */
 function plannedDefaults({detach}: GuestCreateRequest, {name}: NamedGuest, access: AccessDefaults): AccessDefaults {
   if (detach !== true || access.flags.length === 0) return access
-  const skipped = `--no-wait skips the cloud-init defaults. To set them after the task: ${defaultsCommand(name, access)}`
+  const skipped = prose`--no-wait skips the cloud-init defaults. To set them after the task: ${defaultsCommand(name, access)}`
   return {...NO_DEFAULTS, warnings: [...access.warnings, skipped]}
 }
 

@@ -7,6 +7,7 @@ import type {Unfinished} from '../../domain/guest-config/origin.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed, VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import type {FinishStep, SetupSteps} from './finish.js'
@@ -118,7 +119,7 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
   readonly parameters: GuestOptions
   /** Those of `parameters` that are reserved for root@pam. */
   readonly rootOptions?: RootOptions
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /** Notes for the user before the guest is created. */
   readonly notes?: readonly string[]
   /** The equivalent commands of Proxmox VE's own tools, except the start. */

@@ -15,6 +15,7 @@ import {failAsync, type Failure} from '../../domain/failure.js'
 import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
@@ -32,7 +33,7 @@ export function findContainerFile(
   const {fetch, name, node, source} = request
   if (source.kind === 'appliance' && source.linked === true) {
     return failAsync('usage', `--linked needs a template, and "${source.name}" is not one`, {
-      hint: 'Omit --linked, or choose a template: homelab proxmox template list -l type=lxc',
+      hint: prose`Omit --linked, or choose a template: ${homelab`proxmox template list -l type=lxc`}`,
       details: {field: 'linked'},
     })
   }

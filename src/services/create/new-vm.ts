@@ -26,6 +26,7 @@ import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {uuidFrom} from '../../domain/text/uuid.js'
 import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {VolumeFileService} from '../file/files.js'
@@ -167,11 +168,11 @@ function placeVm(
     const growth = imageGrowth(request, node)
     const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
     const diskBytes = skipsGrowth ? undefined : growth.diskBytes
-    const warnings = [...place.warnings, ...access.warnings]
+    const warnings: Prose[] = [...place.warnings, ...access.warnings]
     if (file?.warning !== undefined) warnings.push(file.warning)
     if (skipsGrowth) {
-      const resize = `homelab proxmox vm disk resize ${name} ${bootDisk(parameters)} ${proxmoxSize(growth.diskBytes ?? 0)}`
-      warnings.push(`with --no-wait, the disk keeps the size of the image. To grow it after the task: ${resize}`)
+      const resize = homelab`proxmox vm disk resize ${name} ${bootDisk(parameters) ?? 'DISK'} ${proxmoxSize(growth.diskBytes ?? 0)}`
+      warnings.push(prose`with --no-wait, the disk keeps the size of the image. To grow it after the task: ${resize}`)
     }
 
     // A successful task does not prove that every disk was imported (docs/proxmox/tasks.md, "Results").
@@ -233,7 +234,7 @@ async function withDrivers(
 }
 
 /** The storages that the VM would use on a node, or why it cannot run there. */
-function needsOn(vms: NewVms, node: string, resources: ClusterResources): string | readonly StorageNeed[] {
+function needsOn(vms: NewVms, node: string, resources: ClusterResources): Failure | string | readonly StorageNeed[] {
   const {cloudInit, request, sizes} = vms
   const resolved = imagesOn(vms, node)
   if (resolved.isErr()) return resolved.error.message
@@ -246,7 +247,7 @@ function needsOn(vms: NewVms, node: string, resources: ClusterResources): string
   if (source.kind !== 'image' || source.image.kind !== 'url')
     return storageNeeds({...question, source: sourceOn(source, undefined)})
   const target = importStorage(node, resources.storages, source.imageStorage)
-  if (target.isErr()) return `${target.error.message}. ${target.error.hint}`
+  if (target.isErr()) return target.error
   const from = `${target.value.storage}:import/${source.image.file}`
   return storageNeeds({...question, source: {kind: 'image', from}})
 }

@@ -8,6 +8,7 @@ import {placementReason, type NodeCandidate, type Placement, type Rejection} fro
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {readable, readableParts} from '../../domain/placement/score.js'
 import type {StorageChoice} from '../../domain/storage/choose.js'
+import {sentences, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {chooseNode} from '../lookup/node.js'
 import {ReachCheck, type ReachNeeds, type WithWarnings} from '../placement/reach.js'
@@ -30,7 +31,8 @@ export interface GuestPlace {
 }
 
 /** Requirements of a guest that needs a node. */
-interface PlacementRequest extends Omit<GuestRequirements, 'refused'> {
+interface PlacementRequest
+  extends Omit<GuestRequirements, 'refused' | 'storagesOn'>, Pick<NewGuestNeeds, 'storagesOn'> {
   readonly name: string
   /** Undefined for the best node. */
   readonly node?: string
@@ -41,7 +43,7 @@ interface NewGuestNeeds {
   readonly name: string
   readonly memoryBytes: number
   /** The storages that the guest would use on a node, or why it cannot be created there. */
-  readonly storagesOn: (node: string) => string | readonly StorageNeed[]
+  readonly storagesOn: (node: string) => Failure | string | readonly StorageNeed[]
   readonly devices: (creation: CreationDefaults) => Pick<ReachNeeds, 'bridges' | 'cpu' | 'devices' | 'snippets'>
   /** Excluded nodes, with the reason. */
   readonly refused?: ReadonlyMap<string, string>
@@ -64,11 +66,22 @@ export function bestNode(
   refused: ReadonlyMap<string, string> = new Map(),
 ): Result<GuestPlace, Failure> {
   const {name, node} = request
-  const placement = placeGuest({...request, refused}, resources)
-  return chooseNode(placement, node, name, resources).map(({candidate}) => ({
-    node: candidate.node,
-    placement: placementReport(node !== undefined, placement, candidate),
-  }))
+  let remedy: Prose | undefined
+  const storagesOn = (candidate: string) => {
+    const needs = request.storagesOn(candidate)
+    if (typeof needs === 'string' || !('message' in needs)) return needs
+    if (node === undefined || node === candidate) remedy ??= needs.hint
+    return needs.message
+  }
+  const placement = placeGuest({...request, refused, storagesOn}, resources)
+  return chooseNode(placement, node, name, resources)
+    .map(({candidate}) => ({
+      node: candidate.node,
+      placement: placementReport(node !== undefined, placement, candidate),
+    }))
+    .mapErr((failed) =>
+      remedy === undefined ? failed : {...failed, hint: sentences(remedy, node === undefined && failed.hint)},
+    )
 }
 
 /** Chooses the best node that also has the bridges, devices and space for a guest that is not a clone. */
@@ -86,7 +99,7 @@ export function placeNewGuest(
   }
   const volumesOn = (node: string): readonly StorageNeed[] => {
     const needs = storagesOn(node)
-    return typeof needs === 'string' ? [] : needs.map(mostlyEmpty)
+    return typeof needs === 'string' || 'message' in needs ? [] : needs.map(mostlyEmpty)
   }
   const placed = reach.placeWith(
     (excluded) => bestNode(requirements, resources, excluded),

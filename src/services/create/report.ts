@@ -1,6 +1,7 @@
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {GuestOnNode} from '../../domain/guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {FinishStep} from './finish.js'
 import type {GuestSource, NumberedGuest, PlacedGuest} from './kind.js'
@@ -10,7 +11,7 @@ interface GuestFacts extends GuestOnNode {
   readonly name: string
   readonly source: GuestSource
   readonly placement: PlacementReport
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /**

@@ -15,6 +15,7 @@ import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
+import {sentences} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -145,7 +146,7 @@ function recordEnd(
     return err(scriptFailure(end, log, script.userData))
   }).mapErr((failed) => ({
     ...failed,
-    hint: [failed.hint, scriptLogHint(container)].filter(Boolean).join('. '),
+    hint: sentences(failed.hint, scriptLogHint(container)),
     details: {...failed.details, logFile: SCRIPT_LOG},
   }))
 }

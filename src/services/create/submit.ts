@@ -15,6 +15,7 @@ import {Service} from '../service.js'
 import {VmidPicker} from './free-vmid.js'
 import {PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Handover} from './request.js'
 
 /**
@@ -254,8 +255,8 @@ function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: 
   const detailed = {...failed, details: {...failed.details, vmid, name, node}}
   // A restore reports its remains itself, and other tasks remove the guest if they fail.
   if (!hasFilledPool(failed) || leavesRemains || failed.details?.['exitStatus'] !== undefined) return detailed
-  const remove = `homelab proxmox ${topicOf(writes.type)} delete ${vmid}`
-  return {...detailed, hint: `${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
+  const remove = homelab`proxmox ${topicOf(writes.type)} delete ${vmid}`
+  return {...detailed, hint: prose`${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
 }
 
 function isSourceLocked(creation: CreationTask, vmid: number, failed: Failure): boolean {

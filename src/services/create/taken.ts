@@ -5,6 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {cardsOf} from '../../domain/guest/address.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
 import {fanOut} from '../operation/fan-out.js'
 
@@ -48,14 +49,14 @@ export class TakenCheck extends Service {
     copy: GuestCopy,
     {allowDuplicate, isShared, start}: CopyStart,
     resources: ClusterResources,
-  ): Promise<Result<string[], Failure>> {
+  ): Promise<Result<Prose[], Failure>> {
     const copied = copiedAddresses(copy)
     const warnings = copied.map(({warning}) => warning)
     if (!start || allowDuplicate) return ok(warnings)
     for (const {address, command} of copied) {
       if (!isShared && (await this.addresses([address], resources)).isOk()) continue
       return fail('conflict', `${copy.name} would start with the same static address as another guest: ${address}`, {
-        hint: `Add --allow-duplicate, or omit --start and then change the address: ${command}`,
+        hint: prose`Add --allow-duplicate, or omit --start and then change the address: ${command}`,
         details: {reason: 'address-taken', address},
       })
     }

@@ -1,5 +1,4 @@
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
@@ -23,6 +22,7 @@ import {StorageCheck} from '../storage/check.js'
 import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {planDiskOptions} from './set-disk.js'
 
 interface Placed {
@@ -97,7 +97,7 @@ export class DiskPlaceService extends Service {
   ): ResultAsync<PlannedChange, Failure> {
     if (desired.slot !== undefined && held.key !== desired.slot && held.key.replace(/\d+$/, '') !== desired.slot) {
       return failAsync('conflict', `${held.volume} is already attached to ${guestLabel(guest)} as ${held.key}`, {
-        hint: `Detach it first: homelab proxmox ${topicOf(guest.type)} disk detach ${guest.name ?? guest.vmid} ${held.key}`,
+        hint: prose`Detach it first: ${homelab`proxmox ${topicOf(guest.type)} disk detach ${guest.name ?? guest.vmid} ${held.key}`}`,
         details: {reason: 'attached-elsewhere', disk: held.key, volume: held.volume},
       })
     }
@@ -283,7 +283,7 @@ function checkAttachable({guest}: DeviceTarget, volume: Volume): Result<Volume, 
     return fail('refused', `${volume.volume} is not a ${guestNoun(guest.type)} disk (content: ${content})`, {
       hint:
         content === 'import'
-          ? `To import it as a disk: homelab proxmox vm disk import ${guest.name ?? guest.vmid} ${shellWord(volume.volume)}`
+          ? prose`To import it as a disk: ${homelab`proxmox vm disk import ${guest.name ?? guest.vmid} ${volume.volume}`}`
           : `Supported content: ${fitting.join(' or ')}`,
       details: {reason: 'volume-content', volume: volume.volume, content},
     })
@@ -291,7 +291,7 @@ function checkAttachable({guest}: DeviceTarget, volume: Volume): Result<Volume, 
 
   if (vmid !== undefined && vmid !== guest.vmid) {
     return fail('refused', `${volume.volume} belongs to guest ${vmid}`, {
-      hint: `To reassign it: homelab proxmox ${topicOf(guest.type)} disk reassign ${vmid} DISK ${guest.name ?? guest.vmid}; to copy it: disk import`,
+      hint: prose`To reassign it: ${homelab`proxmox ${topicOf(guest.type)} disk reassign ${vmid} DISK ${guest.name ?? guest.vmid}`}; to copy it: disk import`,
       details: {reason: 'volume-of-other', volume: volume.volume, owner: vmid},
     })
   }

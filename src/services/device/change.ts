@@ -7,6 +7,7 @@ import type {GuestSettings} from '../../domain/guest-config/pending.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository, type SettingValues} from '../../repositories/guest/config.js'
 import {isGuestNotOnNode} from '../../repositories/failure.js'
 import {GuestService} from '../lookup/guests.js'
@@ -205,14 +206,14 @@ export function checkUnlocked(
   const {lock} = settings.now
   if (lock !== undefined) {
     return fail('locked', `Cannot ${what}: ${guestLabel(guest)} is locked (${lock})`, {
-      hint: `To see running tasks: homelab proxmox task list`,
+      hint: prose`To see running tasks: ${homelab`proxmox task list`}`,
       details: {reason: 'guest-locked', lock},
     })
   }
 
   return protection && settings.now['protection'] === '1'
     ? fail('protected', `Cannot ${what}: ${guestLabel(guest)} is protected`, {
-        hint: `Remove the protection first: homelab proxmox ${topicOf(guest.type)} config set ${guest.name ?? guest.vmid} protection=0`,
+        hint: prose`Remove the protection first: ${homelab`proxmox ${topicOf(guest.type)} config set ${guest.name ?? guest.vmid} protection=0`}`,
         details: {reason: 'guest-protected'},
       })
     : ok(undefined)

@@ -15,6 +15,7 @@ import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {
   checkUnlocked,
   DeviceChanges,
@@ -188,7 +189,7 @@ export class DiskGuards extends Service {
       status === 'stopped'
         ? okAsync(undefined)
         : failAsync('refused', `Cannot ${what}: ${guestLabel(guest)} is ${status} and must be stopped first`, {
-            hint: `Shut it down first: homelab proxmox ${kind} shutdown ${guest.name ?? guest.vmid}`,
+            hint: prose`Shut it down first: ${homelab`proxmox ${kind} shutdown ${guest.name ?? guest.vmid}`}`,
             details: {reason: 'is-running', status},
           }),
     )

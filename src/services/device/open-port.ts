@@ -6,6 +6,7 @@ import type {Entry} from '../../domain/entry/kind.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestRef, nameOf, type Guest} from '../../domain/guest.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, type Prose} from '../../domain/text/advice.js'
 import {EntryService} from '../entry/entries.js'
 import {PlaceService} from '../entry/place.js'
 import {GuestService} from '../lookup/guests.js'
@@ -18,7 +19,7 @@ interface FirewallGap {
   readonly missing: 'cluster' | 'guest' | 'nic'
   readonly message: string
   /** The command that enables the firewall. */
-  readonly fix: string
+  readonly fix: Prose
 }
 
 export interface OpenPort extends TaskResult {
@@ -112,7 +113,7 @@ export class OpenPortService extends Service {
         gap: {
           missing: 'nic' as const,
           message: `the firewall is off for ${nic} of ${name}`,
-          fix: `homelab proxmox ${command} nic set ${name} ${nic} --firewall`,
+          fix: homelab`proxmox ${command} nic set ${name} ${nic} --firewall`,
         },
         step: () => this.switchOnNic(guest, nic),
       }))
@@ -121,19 +122,19 @@ export class OpenPortService extends Service {
         missing: 'guest',
         message: `the firewall of ${name} is off`,
         choice: {guest: String(guest.vmid)},
-        flag: ` --guest ${name}`,
+        flags: ['--guest', name],
       },
-      {missing: 'cluster', message: 'the firewall of the cluster is off', choice: {}, flag: ''},
+      {missing: 'cluster', message: 'the firewall of the cluster is off', choice: {}, flags: []},
     ] as const
     const all: {gap: FirewallGap; step: Step}[] = gaps
-    for (const {choice, flag, message, missing} of levels) {
+    for (const {choice, flags, message, missing} of levels) {
       const place = await this.places.firewall(choice)
       if (place.isErr()) return err(place.error)
       const options = await this.entries.show(FIREWALL_OPTIONS, place.value, '')
       if (options.isErr()) return err(options.error)
       if (options.value['enabled'] === true) continue
       all.push({
-        gap: {missing, message, fix: `homelab proxmox firewall options set${flag} --enabled`},
+        gap: {missing, message, fix: homelab`proxmox firewall options set ${flags} --enabled`},
         step: async () =>
           (await this.entries.planSet(FIREWALL_OPTIONS, place.value, '', {parameters: {enable: '1'}})).asyncAndThen(
             (plan) => plan.apply({deadline: Number.POSITIVE_INFINITY}),

@@ -13,7 +13,8 @@ import type {StoragePool} from '../../domain/node/physical-disk.js'
 import type {RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {runOn} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isUnanswered} from '../../repositories/failure.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -177,13 +178,8 @@ export class Facts {
       .map((members) => (line, node) => {
         const address = members.find((member) => member.node === node)?.ip
         const host = node === undefined ? hostname : ((Object.hasOwn(hosts, node) ? hosts[node] : address) ?? node)
-        return shellLine([
-          'ssh',
-          '-t',
-          ...options,
-          `${user}@${host}`,
-          user === 'root' ? line : `sudo sh -c ${shellLine([line])}`,
-        ])
+        const script = user === 'root' ? line : `sudo sh -c ${shellWord(line)}`
+        return runOn('this-computer')`ssh -t ${options} ${user}@${host} ${script}`
       })
   }
 

@@ -15,8 +15,8 @@ import {canLockOut} from '../../domain/entry/lockout.js'
 import {FIREWALL_OPTIONS} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {EntryRepository, type EntryRequest, type FoundEntry} from '../../repositories/entry.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -113,7 +113,7 @@ export class EntryService extends Service {
       if (all.value.some((entry) => isNamed(kind, entry, id)))
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
           isDefinite: true,
-          ...(hasSetCommand && {hint: `To change it: homelab proxmox ${kind.topic} set ${shellWord(id)}`}),
+          ...(hasSetCommand && {hint: prose`To change it: ${homelab`proxmox ${kind.topic.split(' ')} set ${id}`}`}),
           details: {id},
         })
       return ok(plan)
@@ -146,7 +146,9 @@ export class EntryService extends Service {
     const deletion = await this.entries.unsetParameters(requestOf({}), deleted, release.value)
     const changes = {...parameters, ...resets, ...deletion}
     if (Object.keys({...changes, ...secrets}).length === 0)
-      return fail('usage', 'nothing to change', {hint: `See: homelab proxmox ${kind.topic} set --help`})
+      return fail('usage', 'nothing to change', {
+        hint: prose`See: ${homelab`proxmox ${kind.topic.split(' ')} set --help`}`,
+      })
     const all = {...repeatedFrom(kind, entry, unset), ...changes}
     const request = await this.entries.withDigest(requestOf({...all, ...secrets}), row, release.value)
     const before = Object.fromEntries(
@@ -218,7 +220,7 @@ export class EntryService extends Service {
       )
       return fail('not-found', `${kind.noun} "${id}" not found`, {
         isDefinite: true,
-        hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox ${kind.topic} list`,
+        hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox ${kind.topic.split(' ')} list`}`,
         details: {id},
       })
     })

@@ -5,6 +5,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {PendingRepository} from '../../repositories/pending.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -107,13 +108,13 @@ export class PendingService extends Service {
 /** After a failed reload nothing is pending, so `network apply` and `sdn apply` would not reload again. */
 function withReloadHint(cause: Failure, node: string): Failure {
   const path = node === '' ? '/cluster/sdn' : `/nodes/${node}/network`
-  const hint = `The new settings are saved, but may not be in effect. Fix the cause, then reload with "homelab proxmox api put ${path}"`
+  const hint = prose`The new settings are saved, but may not be in effect. Fix the cause, then reload: ${homelab`proxmox api put ${path}`}`
   return {...cause, hint}
 }
 
 function unreachableAfterReload(node: string, upid: string): Failure {
   return failure('outcome-unknown', `node ${node} has not responded since its network was changed`, {
-    hint: `On the node's local console, correct /etc/network/interfaces and run: ifreload -a`,
+    hint: prose`On the node's local console, correct /etc/network/interfaces and run: ${runOn('node')`ifreload -a`}`,
     upid,
     details: {node},
   })

@@ -2,6 +2,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import {readUpid} from '../../domain/task/upid.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ClusterRepository} from '../../repositories/cluster/cluster.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -23,7 +24,7 @@ export function checkSdnReloads(pve: Pve, upid: string, options: WaitOptions): R
     for (const {node, status} of nodes) {
       if (status === 'offline') {
         options.onWarning?.(
-          `${node} is offline and has not reloaded its network. When it is back: homelab proxmox api put /cluster/sdn`,
+          prose`${node} is offline and has not reloaded its network. When it is back: ${homelab`proxmox api put /cluster/sdn`}`,
         )
         continue
       }

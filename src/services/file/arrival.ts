@@ -2,7 +2,6 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {FILE_KINDS, fileLabel, type FileContent, type VolumeFile} from '../../domain/file/file.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import type {ApplyOptions} from '../operation/plan.js'
@@ -14,6 +13,7 @@ import {TaskService} from '../task/tasks.js'
 import {fileFrom} from './files.js'
 import type {FilePlace, FilePlaces} from './place.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 /** A file that is being copied to a storage. */
 export interface FileTransfer {
@@ -128,10 +128,10 @@ export class FileTransfers extends Service {
     const now = isTaskStillRunning(failed) ? undefined : (await this.findExisting(arrival)).unwrapOr(undefined)
     const {before} = arrival
     if (now === undefined || (before?.sizeBytes === now.sizeBytes && before?.createdAt === now.createdAt)) return failed
-    const remains = `${now.volume} is incomplete. To delete it: ${deleteCommand(arrival)}`
+    const remains = prose`${now.volume} is incomplete. To delete it: ${deleteCommand(arrival)}`
     return {
       ...failed,
-      hint: [remains, failed.hint].filter(Boolean).join('. '),
+      hint: sentences(remains, failed.hint),
       details: {...failed.details, remains: now.volume},
     }
   }
@@ -143,14 +143,14 @@ function checkSize(arrival: FileTransfer, stored: Volume, upid?: string): Result
   if (sizeBytes === undefined || stored.sizeBytes === undefined || stored.sizeBytes === sizeBytes) return ok(stored)
   const label = fileLabel({...place, volume: stored.volume})
   return fail('task-failed', `${label} has ${stored.sizeBytes} bytes instead of ${sizeBytes}`, {
-    hint: `To delete it: ${deleteCommand(arrival)}`,
+    hint: prose`To delete it: ${deleteCommand(arrival)}`,
     ...defined({upid}),
     details: {reason: 'size-differs', volume: stored.volume, sizeBytes: stored.sizeBytes, wantedBytes: sizeBytes},
   })
 }
 
-export function deleteCommand({content, name, place}: FileTransfer): string {
-  return `homelab proxmox ${FILE_KINDS[content].topic} delete ${shellWord(name)} --storage ${shellWord(place.storage)}`
+export function deleteCommand({content, name, place}: FileTransfer): Prose {
+  return homelab`proxmox ${FILE_KINDS[content].topic} delete ${name} --storage ${place.storage}`
 }
 
 export function volumeId(content: FileContent, {storage}: Pick<FilePlace, 'storage'>, name: string): string {

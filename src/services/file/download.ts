@@ -25,6 +25,7 @@ import {
 } from './place.js'
 
 import type {Checksum} from '../../domain/file/image.js'
+import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
 
 interface DownloadRequest extends PlacementRequest {
@@ -245,12 +246,12 @@ function alreadyExists(download: PlannedDownload, existing: Volume): Failure {
         ? ''
         : ', and the checksum of an existing file cannot be checked'
   return failure('already-exists', `${fileLabel({...place, volume})} already exists${difference}`, {
-    hint: `Choose another name with --name, or delete the file first: ${deleteCommand(download)}`,
+    hint: prose`Choose another name with --name, or delete the file first: ${deleteCommand(download)}`,
     details: {volume, ...defined({sizeBytes: existing.sizeBytes, urlSizeBytes: sizeBytes})},
   })
 }
 
 function notOffered(word: string, failed: Failure): Failure {
-  const catalog = 'To list the catalog: homelab proxmox template available (to update it on a node: pveam update)'
-  return {...failed, hint: [failed.hint, catalog].filter(Boolean).join(' '), details: {template: word}}
+  const catalog = prose`To list the catalog: ${homelab`proxmox template available`}. To update it, run on a node: ${runOn('node')`pveam update`}`
+  return {...failed, hint: joinProse([failed.hint, catalog], ' '), details: {template: word}}
 }

@@ -32,6 +32,7 @@ import {VolumeUseService, type VolumeUse, type VolumeUser} from '../guest/volume
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {isSpared, NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
@@ -245,7 +246,7 @@ function obstacleOf(file: VolumeFile, {unknown, users}: VolumeUse): Failure | un
   if (user !== undefined) {
     const all = users.map((user) => `${guestLabel(user)} as ${user.key}`)
     return failure('refused', `${label} is used by ${all.join(', ')}`, {
-      hint: `Eject it first: homelab proxmox vm config set ${user.vmid} ${user.key}=none,media=cdrom; or delete it anyway with --force`,
+      hint: prose`Eject it first: ${homelab`proxmox vm config set ${user.vmid} ${user.key}=none,media=cdrom`}; or delete it anyway with --force`,
       details: {reason: 'in-use', volume: file.volume, usedBy: users},
     })
   }
@@ -262,9 +263,9 @@ function obstacleOf(file: VolumeFile, {unknown, users}: VolumeUse): Failure | un
 function notFound(content: FileContent, desired: string, files: readonly VolumeFile[]): Failure {
   const {noun, topic} = FILE_KINDS[content]
   const names = files.flatMap(({name, volume}) => [name, volume])
-  const list = `homelab proxmox ${topic} ${content === 'vztmpl' ? 'files' : 'list'}`
+  const list = homelab`proxmox ${topic} ${content === 'vztmpl' ? 'files' : 'list'}`
   return failure('not-found', `${noun} "${desired}" not found`, {
-    hint: `${didYouMean(desired, names)}To list them: ${list}`,
+    hint: prose`${didYouMean(desired, names)}To list them: ${list}`,
     details: {file: desired},
   })
 }

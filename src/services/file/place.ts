@@ -10,6 +10,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {ReleaseGate} from '../access/release.js'
 import {isSpared} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export interface PlacementRequest {
   readonly node?: string | undefined
@@ -119,7 +120,7 @@ export function checkNodeAndStorage(
     return nodeNotFound(node, resources.nodes)
   if (node !== undefined && !onlineNodes(resources).has(node)) {
     return failure('node-offline', `node ${node} is offline`, {
-      hint: 'To see which nodes are online: homelab proxmox node list',
+      hint: prose`To see which nodes are online: ${homelab`proxmox node list`}`,
       details: {node},
     })
   }
@@ -157,7 +158,7 @@ function noPlace(
     return failure('refused', `no active storage for ${plural}${where}`, {hint, details: {reason: 'storage-content'}})
   if (holdsFiles(first, content)) {
     return failure('refused', `storage "${storage}" is not active${where === '' ? ' on any node' : where}`, {
-      hint: 'Check the mount and its server. To list storages: homelab proxmox storage list',
+      hint: prose`Check the mount and its server. To list storages: ${homelab`proxmox storage list`}`,
       details: {reason: 'storage-inactive', storage},
     })
   }
@@ -197,6 +198,6 @@ export function requireContent(releases: ReleaseGate, content: FileContent): Res
  * requests.
  */
 export function requireOci(releases: ReleaseGate): ResultAsync<void, Failure> {
-  const instead = 'Use a template from the catalog: homelab proxmox template available'
+  const instead = prose`Use a template from the catalog: ${homelab`proxmox template available`}`
   return releases.require('a download from an OCI registry', '9.1', instead)
 }

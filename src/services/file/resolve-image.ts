@@ -6,6 +6,7 @@ import {withSource} from '../../domain/file/source-name.js'
 import type {PublishedImage, UnresolvedImage} from '../../domain/file/published-image.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import type {ApplyOptions, TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -107,7 +108,7 @@ function findByName(image: UnresolvedImage, files: readonly VolumeFile[]): Resul
   const names = files.map(({name}) => name)
   if (!names.includes(text)) {
     return fail('not-found', `${noun} "${text}" not found`, {
-      hint: `${didYouMean(text, names)}To list the files: homelab proxmox ${topic} list`,
+      hint: prose`${didYouMean(text, names)}To list the files: ${homelab`proxmox ${topic} list`}`,
     })
   }
 

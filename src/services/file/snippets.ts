@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
@@ -75,7 +75,7 @@ export function planSnippetUpload(
         return fail('permission', `the API cannot upload snippets, and ${obstacle.reason}`, {
           hint: withSshHint(
             obstacle.hint,
-            `Copy the file to ${node}, and run on that node: install -m ${mode} ${name} "$(pvesm path ${shellWord(volume)})"`,
+            prose`Copy the file to ${node}, and run on that node: ${runOn('node', node)`install -m ${mode} ${name} "$( pvesm path ${volume} )"`}`,
           ),
         })
       }
@@ -112,11 +112,11 @@ function chooseTargets(
     .filter(({node, storage}) => node === (request.node ?? node) && storage === (request.storage ?? storage))
     .toSorted((a, b) => a.storage.localeCompare(b.storage))
   if (named.length === 0)
-    return fail('not-found', 'no such storage or node', {hint: 'See: homelab proxmox storage list'})
+    return fail('not-found', 'no such storage or node', {hint: prose`See: ${homelab`proxmox storage list`}`})
   const nodes = [...new Set(named.map(({node}) => node))]
   if (nodes.every((node) => offline.has(node)))
     return fail('node-offline', `cannot upload to an offline node: ${nodes.join(', ')}`, {
-      hint: 'See: homelab proxmox cluster status',
+      hint: prose`See: ${homelab`proxmox cluster status`}`,
     })
   const isReachable = ({available, node}: NodeStorage) => available && !offline.has(node)
   const usable = named.filter(

@@ -21,6 +21,7 @@ import type {Checksum} from '../../domain/file/image.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import type {ByteSource} from '../../domain/text/bytes.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
 
 export interface UploadRequest extends PlacementRequest {
@@ -197,7 +198,7 @@ export class FileUploadService extends Service {
     return err({
       ...failed,
       message: `${failed.message}. Neither its task nor the file was found, so most likely nothing was stored`,
-      hint: `Check the tasks of ${nodes.join(' and ')} (homelab proxmox task list --node ${nodes[0]}), and upload the file again`,
+      hint: prose`Check the tasks of ${nodes.join(' and ')}: ${homelab`proxmox task list --node ${nodes[0]!}`}. Then upload the file again`,
     })
   }
 

@@ -5,7 +5,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {nodePathIn, privilegeFor, type RootOptions} from '../../domain/guest-config/root-options.js'
 import type {GuestOnNode} from '../../domain/guest.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {homelab, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {missingPath, setArgv, shellObstacle, withSshHint, type NodeShell} from '../node/node-shell.js'
@@ -30,16 +30,16 @@ export function rootNote(change: RootChange): string {
 }
 
 /** The `permission` failure for a change that cannot use SSH. Its hint has the command for the node. */
-export function rootRefusal(change: RootChange, obstacle: string, sshHint?: string): Failure {
+export function rootRefusal(change: RootChange, obstacle: string, sshHint?: Prose): Failure {
   const {node} = change.guest
   const keys = rootKeys(change)
-  const native = shellLine(commandFor(change))
+  const command = runOn('node', node)`${commandFor(change)}`
   return failure('permission', `only root@pam can set ${keys.join(', ')}, and ${obstacle}`, {
     hint: withSshHint(
       sshHint,
-      `Log in as root@pam with a password, or omit the option and run this on ${node}: ${native}`,
+      prose`Log in as root@pam with a password, or omit the option and run this on ${node}: ${command}`,
     ),
-    details: {node, rootOnly: keys, native},
+    details: {node, rootOnly: keys, native: String(command)},
   })
 }
 
@@ -90,7 +90,7 @@ export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): Resul
 
 function checkHookScript(ssh: NodeShell, node: string, volume: string): ResultAsync<void, Failure> {
   const help = {
-    hint: 'Upload a script that starts with #!, and use the printed volume: homelab proxmox snippet upload FILE',
+    hint: prose`Upload a script that starts with #!, and use the printed volume: ${homelab`proxmox snippet upload FILE`}`,
     details: {field: 'hookscript'},
   }
   return safeTry(async function* () {

@@ -6,6 +6,7 @@ import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {ConfigValues} from '../../domain/guest-config/config.js'
 import type {Secret} from '../../domain/text/secret.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository, type CloudInitPart} from '../../repositories/guest/config.js'
 import {
   ConfigService,
@@ -101,7 +102,7 @@ export class CloudInitService extends Service {
 function noDrive(vm: Guest, config: ConfigValues): Failure {
   const slot = cloudInitSlot(config).unwrapOr('SLOT')
   return failure('refused', `${guestLabel(vm)} has no cloud-init drive`, {
-    hint: `To add one: homelab proxmox vm config set ${vm.name ?? vm.vmid} ${slot}=STORAGE:cloudinit`,
+    hint: prose`To add one: ${homelab`proxmox vm config set ${vm.name ?? vm.vmid} ${slot}=STORAGE:cloudinit`}`,
     details: {vmid: vm.vmid, reason: 'no-cloud-init-drive'},
   })
 }

@@ -48,6 +48,7 @@ import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-c
 import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
 import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {importWrites, PoolGuard} from '../storage/pool-guard.js'
 
 /** A guest with its configuration. */
@@ -435,7 +436,7 @@ export class ConfigService extends Service {
       'digest-changed',
       `${guestLabel(guest)} was changed in the meantime (${what}); nothing was changed`,
       {
-        hint: `Check it and try again: homelab proxmox ${noun} config show ${guest.name ?? guest.vmid}`,
+        hint: prose`Check it and try again: ${homelab`proxmox ${noun} config show ${guest.name ?? guest.vmid}`}`,
         details: {...failed.details, vmid: guest.vmid, node: guest.node, changedMeanwhile: meanwhile, wanted: changes},
       },
     )
@@ -522,7 +523,9 @@ function formatDifference({key, before, after}: ConfigDifference): string {
 function secretAsArgument(type: GuestType, key: string): Failure {
   return failure('usage', `${key} is a secret and cannot be an argument`, {
     hint:
-      type === 'qemu' ? 'Use stdin: homelab proxmox vm cloudinit set NAME --password-stdin' : 'Set it in the container',
+      type === 'qemu'
+        ? prose`Use stdin: ${homelab`proxmox vm cloudinit set NAME --password-stdin`}`
+        : 'Set it in the container',
     details: {field: key},
   })
 }

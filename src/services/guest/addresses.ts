@@ -13,6 +13,7 @@ import {
   type GuestInterface,
 } from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -92,7 +93,7 @@ export class AddressService extends Service {
         found.length > 0
           ? okAsync(found)
           : failAsync('conflict', `${guestLabel(guest)} is not running`, {
-              hint: `Start it first: homelab proxmox lxc start ${guest.name ?? guest.vmid}`,
+              hint: prose`Start it first: ${homelab`proxmox lxc start ${guest.name ?? guest.vmid}`}`,
               details: {reason: 'not-running'},
             }),
       )
@@ -145,10 +146,10 @@ function noAddress(guest: GuestRef, {net, cidr, family}: AddressFilter): Failure
   ].join('')
   const kind = family === undefined ? 'address' : `IPv${family} address`
   const topic = guest.type === 'qemu' ? 'vm' : 'lxc'
-  const list = `homelab proxmox ${topic} ip ${guest.vmid} --all --link-local`
-  const wait = `homelab proxmox ${topic} wait ${guest.vmid} --for ip${family ?? 4}`
+  const list = homelab`proxmox ${topic} ip ${guest.vmid} --all --link-local`
+  const wait = homelab`proxmox ${topic} wait ${guest.vmid} --for ip${family ?? 4}`
   return failure('not-found', `${guestLabel(guest)} has no ${kind}${requested} yet`, {
-    hint: requested === '' ? `If its network is still starting: ${wait}` : `To list all addresses: ${list}`,
+    hint: requested === '' ? prose`If its network is still starting: ${wait}` : prose`To list all addresses: ${list}`,
     details: {reason: 'no-address'},
   })
 }

@@ -30,6 +30,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {DeletionQueue} from './deletion-queue.js'
 import {SeedImages} from './seed-images.js'
 import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const BACKUP_POLL_MS = 1000
 
@@ -207,7 +208,7 @@ export class DeleteService extends Service {
     const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
     if (name === undefined || now === undefined || now === name) return undefined
     return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
-      hint: `To delete it anyway: homelab proxmox ${topicOf(type)} delete ${vmid}`,
+      hint: prose`To delete it anyway: ${homelab`proxmox ${topicOf(type)} delete ${vmid}`}`,
       details: {reason: 'other-guest', vmid, node: guest.node},
     })
   }

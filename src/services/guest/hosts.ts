@@ -14,6 +14,7 @@ import {selectorOf} from '../../domain/guest/choose.js'
 import {hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -167,7 +168,7 @@ export class HostService extends Service {
     if (permissions.isErr()) return permissions.error
     if (hasOnAllGuests(permissions.value, 'VM.Audit')) return undefined
     return failure('permission', 'guests may be missing: this login does not have VM.Audit on /vms', {
-      hint: 'To see the required privileges: homelab auth role inventory',
+      hint: prose`To see the required privileges: ${homelab`auth role inventory`}`,
     })
   }
 }
@@ -178,7 +179,7 @@ function isOffline({status}: Guest): boolean {
 
 function nodeOffline(node: string): Failure {
   return failure('node-offline', `the guests of ${node} are missing: the node is offline or does not respond`, {
-    hint: 'See: homelab proxmox node list',
+    hint: prose`See: ${homelab`proxmox node list`}`,
   })
 }
 

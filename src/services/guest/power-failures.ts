@@ -1,17 +1,20 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export function templateRefusal(verb: string, guest: Guest): Failure {
-  const command = guest.type === 'qemu' ? `vm create NAME ${guest.vmid}` : `lxc clone ${guest.vmid} NAME`
+  const command =
+    guest.type === 'qemu'
+      ? homelab`proxmox vm create NAME ${guest.vmid}`
+      : homelab`proxmox lxc clone ${guest.vmid} NAME`
   return failure('refused', `${guestLabel(guest)} is a template and cannot ${verb}`, {
-    hint: `To clone it: homelab proxmox ${command}`,
+    hint: prose`To clone it: ${command}`,
   })
 }
 
 export function resumeInstead(guest: Guest, status: string): Failure {
   return failure('conflict', `cannot start ${guestLabel(guest)}: it is ${status}`, {
-    hint: `To resume it: homelab proxmox vm resume ${guest.name ?? guest.vmid}`,
+    hint: prose`To resume it: ${homelab`proxmox vm resume ${guest.name ?? guest.vmid}`}`,
     details: {reason: 'is-paused', vmid: guest.vmid, node: guest.node},
   })
 }
@@ -24,21 +27,21 @@ export function notRunning(verb: string, guest: Guest): Failure {
 }
 
 export function withStartFirstHint(failed: Failure, {name, type, vmid}: Guest): Failure {
-  return {...failed, hint: `Start it first: homelab proxmox ${topicOf(type)} start ${name ?? vmid}`}
+  return {...failed, hint: prose`Start it first: ${homelab`proxmox ${topicOf(type)} start ${name ?? vmid}`}`}
 }
 
 export function duringShutdown(verb: string, guest: Guest, failed: Failure, shutdown: string): Failure {
   return {
     ...failed,
     message: `cannot ${verb} ${guestLabel(guest)}: a shutdown is still in progress`,
-    hint: `To end the shutdown: homelab proxmox task stop ${shellWord(shutdown)}`,
+    hint: prose`To end the shutdown: ${homelab`proxmox task stop ${shutdown}`}`,
     details: {reason: 'shutdown-in-progress', vmid: guest.vmid, node: guest.node, shutdown},
   }
 }
 
 export function haErrorFailure(guest: Guest, what: string, upid: string): Failure {
   return failure('task-failed', `the HA manager gave up on the ${what}: ${guestLabel(guest)} is in the state "error"`, {
-    hint: `Disable the HA resource to clear the error, then try again: homelab proxmox ha set ${guest.vmid} --state disabled`,
+    hint: prose`Disable the HA resource to clear the error, then try again: ${homelab`proxmox ha set ${guest.vmid} --state disabled`}`,
     upid,
     details: {reason: 'ha-error', vmid: guest.vmid, node: guest.node},
   })
@@ -46,7 +49,7 @@ export function haErrorFailure(guest: Guest, what: string, upid: string): Failur
 
 export function wrongStatus(guest: Guest, status: string, what: string, upid: string): Failure {
   return failure('task-failed', `${what}: the task succeeded, but the guest is ${status}`, {
-    hint: `To list its tasks: homelab proxmox task list --guest ${guest.vmid}`,
+    hint: prose`To list its tasks: ${homelab`proxmox task list --guest ${guest.vmid}`}`,
     upid,
     details: {reason: 'wrong-status', vmid: guest.vmid, node: guest.node, status},
   })

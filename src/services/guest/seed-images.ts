@@ -4,7 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
 import {attachedSeed, seedFileName} from '../../domain/guest-config/seed-volume.js'
 import type {GuestOnNode} from '../../domain/guest.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import {VolumeFileRepository} from '../../repositories/storage/files.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {retryIfLost} from '../operation/repeat.js'
@@ -46,13 +46,13 @@ export class SeedImages extends Service {
         .mapErr((failed) => ({
           ...failed,
           message: `the seed image ${volume} remains: ${failed.message}`,
-          hint: `To delete it: ${seedDeleteCommand(node, volume)}`,
+          hint: prose`To delete it: ${seedDeleteCommand(node, volume)}`,
         })),
     )
     return ResultAsync.combine(deletions)
   }
 }
 
-export function seedDeleteCommand(node: string, volume: string): string {
-  return shellLine(['homelab', 'proxmox', 'iso', 'delete', volume, '--node', node])
+export function seedDeleteCommand(node: string, volume: string): Advice {
+  return homelab`proxmox iso delete ${volume} --node ${node}`
 }

@@ -1,5 +1,6 @@
 import {guestLabel} from '../../domain/guest.js'
 import {awakeTime, type Clock} from '../../domain/time/clock.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
@@ -23,8 +24,7 @@ export class SilentAgentNote {
     if (this.#isShown || this.#silentSince === undefined || now - this.#silentSince < NOTE_AFTER_MS) return
     this.#isShown = true
     this.options.onNote?.(
-      `the guest agent of ${guestLabel(this.guest)} has not answered for two minutes, and may not be installed. ` +
-        'Install qemu-guest-agent in the guest, or use a template from "homelab proxmox template build", which installs it',
+      prose`the guest agent of ${guestLabel(this.guest)} has not answered for two minutes, and may not be installed. Install qemu-guest-agent in the guest, or use a template that has it: ${homelab`proxmox template build`}`,
     )
   }
 }

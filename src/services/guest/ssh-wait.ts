@@ -7,6 +7,7 @@ import type {SshEndpoint} from '../../domain/shell/ssh-command.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -44,19 +45,19 @@ const CONTAINER_SSHD_SECONDS = 40
 /** How long an address may be unreachable before the network is blamed, and no longer the boot. */
 const UNREACHABLE_MS = 8000
 
-function unreachableHint({type, vmid}: GuestRef, {jumpProbe}: SshWaitRequest): string {
+function unreachableHint({type, vmid}: GuestRef, {jumpProbe}: SshWaitRequest): Prose {
   if (jumpProbe !== undefined) return "Check the guest's firewall, and that the node has a route to the guest's subnet"
-  const command = `homelab proxmox ${type === 'lxc' ? 'lxc' : 'vm'} ssh ${vmid} --jump`
-  return `If this machine has no route to the guest, as over a VPN, connect through the node with "${command}", or set ssh.jump in the context`
+  const command = homelab`proxmox ${type === 'lxc' ? 'lxc' : 'vm'} ssh ${vmid} --jump`
+  return prose`If this machine has no route to the guest, as over a VPN, set ssh.jump in the context, or connect through the node: ${command}`
 }
 
-function unreachableText(guest: GuestRef, request: SshWaitRequest, seen: string | undefined): string {
-  return `${guestLabel(guest)} is running, but ${seen}. ${unreachableHint(guest, request)}`
+function unreachableText(guest: GuestRef, request: SshWaitRequest, seen: string | undefined): Prose {
+  return prose`${guestLabel(guest)} is running, but ${seen}. ${unreachableHint(guest, request)}`
 }
 
 /** Names the ways into a container that need no SSH server in it. */
-function noSshServerHint({vmid}: GuestRef): string {
-  return `Many container templates have no SSH server. Use "homelab proxmox lxc console ${vmid}" or "homelab proxmox lxc exec ${vmid} -- sh"`
+function noSshServerHint({vmid}: GuestRef): Prose {
+  return prose`Many container templates have no SSH server. Use: ${homelab`proxmox lxc console ${vmid}`} or ${homelab`proxmox lxc exec ${vmid} -- sh`}`
 }
 
 /** Waits until a guest that is booting accepts SSH logins. It never logs in, because failed attempts can get a client banned. */
@@ -109,9 +110,9 @@ export class SshWaitService extends Service {
       const message = `timed out waiting for ${guestLabel(guest)}; still missing: ${missing?.text}`
       if (missing?.port?.isUnreachable === true)
         return fail(why, message, {
-          hint: `${unreachableHint(guest, request)}. If it is still booting, use a longer --timeout`,
+          hint: prose`${unreachableHint(guest, request)}. If it is still booting, use a longer --timeout`,
         })
-      return fail(why, message, {hint: guest.type === 'lxc' ? `${hint}. ${noSshServerHint(guest)}` : hint})
+      return fail(why, message, {hint: guest.type === 'lxc' ? prose`${hint}. ${noSshServerHint(guest)}` : hint})
     }
 
     return until(poll, {clock, deadline, signal, late, pauseMs: pollDelay})
@@ -123,14 +124,14 @@ export class SshWaitService extends Service {
     address: string,
     request: SshWaitRequest,
     signal: AbortSignal,
-  ): Promise<string | undefined> {
+  ): Promise<Prose | undefined> {
     const port = await this.#probe(address, request, signal)
     if (signal.aborted) return undefined
-    if (port.isErr()) return [port.error.message, port.error.hint].join('\n').trim()
+    if (port.isErr()) return joinProse([port.error.message, port.error.hint], '\n')
     if (port.value === undefined || port.value.ok) return undefined
     if (port.value.isUnreachable === true) return unreachableText(guest, request, port.value.seen)
     return guest.type === 'lxc'
-      ? `${guestLabel(guest)} does not accept SSH connections. ${noSshServerHint(guest)}`
+      ? prose`${guestLabel(guest)} does not accept SSH connections. ${noSshServerHint(guest)}`
       : undefined
   }
 

@@ -1,11 +1,11 @@
 import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {canHoldLock, lockMeaning} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {hasOnNode} from '../../domain/access/privileges.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isRootOnly} from '../../repositories/failure.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
@@ -23,7 +23,7 @@ export interface UnlockPreview {
   readonly lock?: string
   readonly meaning?: string
   /** Why the lock cannot be removed. */
-  readonly refused?: {readonly code: string; readonly message: string; readonly hint?: string}
+  readonly refused?: {readonly code: string; readonly message: string; readonly hint?: Prose}
 }
 
 /** Removes locks that interrupted tasks have left behind. */
@@ -105,7 +105,7 @@ export class UnlockService extends Service {
     const details = {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node}
     if (upid !== undefined) {
       return failure('refused', `${label} is locked (${lock}) by a running task`, {
-        hint: `To wait for the task: homelab proxmox task wait ${shellWord(upid)}; to stop it: homelab proxmox task stop ${shellWord(upid)}`,
+        hint: prose`To wait for the task: ${homelab`proxmox task wait ${upid}`}; to stop it: ${homelab`proxmox task stop ${upid}`}`,
         upid,
         details,
       })
@@ -113,7 +113,7 @@ export class UnlockService extends Service {
 
     if (lock === 'suspended') {
       return failure('refused', `${label} is locked (${lock}): ${lockMeaning(lock)}`, {
-        hint: `homelab proxmox vm resume ${guest.vmid}`,
+        hint: homelab`proxmox vm resume ${guest.vmid}`,
         details,
       })
     }
@@ -128,7 +128,7 @@ function alreadyUnlocked(guest: Guest): Plan<UnlockPreview, UnlockChange> {
 
 function lockChanged(guest: Guest, before: string, lock: string): Failure {
   return failure('refused', `the lock of ${guestLabel(guest)} has just changed from ${before} to ${lock}`, {
-    hint: 'To see the running tasks: homelab proxmox task list --running',
+    hint: prose`To see the running tasks: ${homelab`proxmox task list --running`}`,
     details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node},
   })
 }
@@ -138,7 +138,7 @@ function needsNodeShell(guest: Guest, lock: string, kind: 'not-supported' | 'per
   const who =
     kind === 'permission' ? 'only root@pam with a password can unlock it' : 'the API cannot unlock a container'
   return failure(kind, `${guestLabel(guest)} is locked (${lock}): ${lockMeaning(lock)}. ${tasks}, but ${who}`, {
-    hint: `To unlock it${seesAll ? '' : ' once no task is running'}, on node ${guest.node}: ${guestCommand(guest.type, 'unlock', [guest.vmid])}`,
+    hint: prose`To unlock it${seesAll ? '' : ' once no task is running'}, on node ${guest.node}: ${runOn('node', guest.node)`${guest.type === 'qemu' ? 'qm' : 'pct'} unlock ${guest.vmid}`}`,
     details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node},
   })
 }

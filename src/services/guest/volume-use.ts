@@ -6,6 +6,7 @@ import {storageOf} from '../../domain/device/disks.js'
 import {referencesIn, refersTo, type VolumeReference} from '../../domain/device/volume-references.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestOnNode, topicOf, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -140,7 +141,7 @@ function inSnapshot(action: string, user: VolumeUser): Failure {
     'refused',
     `cannot ${action}: snapshot "${user.snapshot}" of ${guestLabel(user)} uses a volume as ${user.key}`,
     {
-      hint: `Delete that snapshot first, if you no longer need it. To see all: homelab proxmox snapshot list ${user.vmid}`,
+      hint: prose`Delete that snapshot first, if you no longer need it. To see all: ${homelab`proxmox snapshot list ${user.vmid}`}`,
       details: {reason: 'in-use', usedBy: [user]},
     },
   )
@@ -148,9 +149,9 @@ function inSnapshot(action: string, user: VolumeUser): Failure {
 
 function inUse(action: string, users: readonly VolumeUser[]): Failure {
   const disks = users.map((user) => `${user.key} of ${guestLabel(user)}`)
-  const commands = users.map(({key, type, vmid}) => `homelab proxmox ${topicOf(type)} disk detach ${vmid} ${key}`)
+  const commands = users.map(({key, type, vmid}) => homelab`proxmox ${topicOf(type)} disk detach ${vmid} ${key}`)
   return failure('refused', `cannot ${action}: a volume is also attached as ${disks.join(', ')}`, {
-    hint: `Move that disk to another storage, or detach it first: ${commands.join('; ')}`,
+    hint: prose`Move that disk to another storage, or detach it first: ${joinProse(commands, '; ')}`,
     details: {reason: 'in-use', usedBy: users},
   })
 }

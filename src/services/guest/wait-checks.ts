@@ -15,6 +15,7 @@ import {AddressService} from './addresses.js'
 import {ProbeService} from './probe.js'
 import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Result of a program in a guest. */
 export interface ProgramResult {
@@ -182,7 +183,7 @@ export function isAgentRestricted({details}: Failure): boolean {
 
 /** Ends the wait if `cloud-init` is not installed in the guest, or if the agent may not run it. */
 function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
-  const hint = `To wait over SSH: homelab proxmox vm ssh ${guest.vmid} -- sudo cloud-init status --wait`
+  const hint = prose`To wait over SSH: ${homelab`proxmox vm ssh ${guest.vmid} -- sudo cloud-init status --wait`}`
   if (isAgentRestricted(why)) return {...why, hint}
   return why.details?.['reason'] === 'no-such-program'
     ? {

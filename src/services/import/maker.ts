@@ -47,7 +47,7 @@ export class VmImportMaker extends Service {
       storagesOn: (node: string) =>
         storagesOn(node).match(
           ({needs}) => needs,
-          (failed) => [failed.message, failed.hint].join('. '),
+          (failed) => failed,
         ),
     }
     const withoutSource = resources.nodes.filter(({node}) => !source.nodes.includes(node))

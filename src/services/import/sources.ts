@@ -6,7 +6,7 @@ import {checkStopped, readSourceVm, type SourceVm} from '../../domain/import/met
 import {chooseSource, IMPORT_SINCE, type ImportSource} from '../../domain/import/source.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {ImportSourceRepository} from '../../repositories/import/sources.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {ReleaseGate} from '../access/release.js'
@@ -109,7 +109,7 @@ export class ImportSourceService extends Service {
         .list(nodes[0], storage, {isNamed})
         .map((sources) => sources.map((source) => ({...source, nodes})))
     return fail('refused', `storage "${storage}" is not active`, {
-      hint: `For the reason: homelab proxmox storage show ${shellWord(storage)}`,
+      hint: prose`For the reason: ${homelab`proxmox storage show ${storage}`}`,
       details: {reason: 'storage-inactive', storage},
     })
   }

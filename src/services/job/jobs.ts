@@ -1,5 +1,4 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {
   impliedUnset,
   isJobId,
@@ -27,6 +26,7 @@ import {RetentionService} from '../storage/retention.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** The number of next runs in a preview. */
 const PREVIEW_RUNS = 3
@@ -63,13 +63,13 @@ export interface JobPreview {
   readonly changes: readonly JobDifference[]
   /** ISO 8601 UTC, by the clock of the node that answered. */
   readonly nextRuns: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 export interface ChangedJob extends JobView, TaskResult {
   readonly changed: boolean
   readonly changes: readonly JobDifference[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 interface DeletedJob extends TaskResult {
@@ -273,7 +273,7 @@ export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJo
   const ids = jobs.map((candidate) => candidate.id)
   return fail('not-found', `backup job "${id}" not found`, {
     isDefinite: true,
-    hint: `${didYouMean(id, ids)}To list them: homelab proxmox job list`,
+    hint: prose`${didYouMean(id, ids)}To list them: ${homelab`proxmox job list`}`,
     details: {id},
   })
 }
@@ -283,8 +283,8 @@ function accepted(sent: ResultAsync<void, Failure>): ResultAsync<void, Failure> 
   return sent.orElse((failed) => (failed.kind === 'outcome-unknown' ? ok(undefined) : err(failed)))
 }
 
-function showCommand(id: string): string {
-  return `To show it: homelab proxmox job show ${shellWord(id)}`
+function showCommand(id: string): Prose {
+  return prose`To show it: ${homelab`proxmox job show ${id}`}`
 }
 
 function badId(id: string): Failure {
@@ -297,7 +297,7 @@ function badId(id: string): Failure {
 function exists(id: string): Failure {
   return failure('already-exists', `backup job "${id}" already exists`, {
     isDefinite: true,
-    hint: `To change it: homelab proxmox job set ${shellWord(id)}`,
+    hint: prose`To change it: ${homelab`proxmox job set ${id}`}`,
     details: {id},
   })
 }
@@ -305,7 +305,7 @@ function exists(id: string): Failure {
 function missingAfterWrite(id: string, created: boolean): Failure {
   return created
     ? failure('outcome-unknown', `cannot find the new backup job ${id}`, {
-        hint: 'To list the jobs: homelab proxmox job list',
+        hint: prose`To list the jobs: ${homelab`proxmox job list`}`,
         details: {id},
       })
     : failure('conflict', `backup job ${id} was deleted at the same time`, {details: {id}})
@@ -316,7 +316,7 @@ function changedConcurrently(id: string, left: readonly JobDifference[]): Failur
     'conflict',
     `another user changed backup job ${id} at the same time: ${left.map(({key, before}) => `${key} is ${before ?? 'not set'}`).join(', ')}`,
     {
-      hint: `Check the job, and repeat the change if necessary. ${showCommand(id)}`,
+      hint: prose`Check the job, and repeat the change if necessary. ${showCommand(id)}`,
       details: {id, left},
     },
   )

@@ -4,6 +4,7 @@ import type {BackupJob, JobOptions, Unsettable} from '../../domain/job/job.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {vmidIn} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {resolveGuest} from '../lookup/guests.js'
 
 /** Settings of a job, with guests by name or VMID. */
@@ -18,8 +19,7 @@ export interface JobRequest extends Omit<JobOptions, 'exclude' | 'vmids'> {
   readonly keepRules?: Retention
 }
 
-export const SCHEDULE_HINT =
-  'Use a schedule such as "02:00", "sat 03:00", "mon..fri 22:30", "*/6:00", "sun *-1..7 04:00" or "daily"; to test it: homelab proxmox job next --schedule TEXT'
+export const SCHEDULE_HINT = prose`Use a schedule such as "02:00", "sat 03:00", "mon..fri 22:30", "*/6:00", "sun *-1..7 04:00" or "daily"; to test it: ${homelab`proxmox job next --schedule TEXT`}`
 
 /**
  * Converts a request to job options, with VMIDs instead of guest names.

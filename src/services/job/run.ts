@@ -1,8 +1,8 @@
 import {ok, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {BackupRequest} from '../backup/send.js'
 
 /** The backups of a job that runs now. */
@@ -41,7 +41,7 @@ export function jobRunPlan(job: BackupJob, guests: readonly Guest[]): Result<Job
   const missing = (job.vmids ?? []).filter((vmid) => !guests.some((guest) => guest.vmid === vmid))
   if (chosen.length === 0) {
     return fail('not-found', `backup job ${job.id} includes no guests`, {
-      hint: `To show it: homelab proxmox job show ${shellWord(job.id)}`,
+      hint: prose`To show it: ${homelab`proxmox job show ${job.id}`}`,
       details: {id: job.id, missing},
     })
   }

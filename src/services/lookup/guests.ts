@@ -1,5 +1,4 @@
 import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {
   topicOf,
@@ -23,12 +22,13 @@ import {
   type Selector,
 } from '../../domain/guest/choose.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
-import {closest} from '../../domain/text/suggest.js'
+import {didYouMean} from '../../domain/text/suggest.js'
 
 import type {TaskReport} from '../../domain/task/task.js'
 import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
 import {nodeNotFound} from '../../domain/node/node.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /** A choice of guests. Selectors and `--all` only include templates if `templates` is set. */
 interface Targets extends GuestChoice {
@@ -155,7 +155,7 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
 /** The `not-found` failure for selectors that match no guest. */
 export function noMatch(type: GuestType | undefined, selectors: readonly string[]): Failure {
   return failure('not-found', `no ${guestNoun(type)} matches ${selectors.join(',')}`, {
-    hint: `See: homelab proxmox ${topicOf(type ?? 'qemu')} list`,
+    hint: prose`See: ${homelab`proxmox ${topicOf(type ?? 'qemu')} list`}`,
     details: {selectors},
   })
 }
@@ -171,7 +171,9 @@ export function resolveGuest(
 ): Result<Guest, Failure> {
   const noun = guestNoun(type)
   const list =
-    type === undefined ? 'homelab proxmox vm list, homelab proxmox lxc list' : `homelab proxmox ${topicOf(type)} list`
+    type === undefined
+      ? prose`${homelab`proxmox vm list`}, ${homelab`proxmox lxc list`}`
+      : homelab`proxmox ${topicOf(type)} list`
   const found = findGuestsByName(guests, nameOrId)
   const own = found.filter((guest) => isOf(guest, type))
   const [guest, another] = own
@@ -184,22 +186,15 @@ export function resolveGuest(
   const [other] = found
   if (other !== undefined) {
     return fail('not-found', `"${nameOrId}" is a ${guestNoun(other.type)}, not a ${noun}`, {
-      hint: `See: homelab proxmox ${topicOf(other.type)} show ${shellWord(nameOrId)}`,
+      hint: prose`See: ${homelab`proxmox ${topicOf(other.type)} show ${nameOrId}`}`,
       details: {name: nameOrId, vmid: other.vmid, type: other.type},
     })
   }
 
-  const near = closest(
-    nameOrId,
-    guests.flatMap((g) => (isOf(g, type) && g.name !== undefined ? [g.name] : [])),
-  )
+  const names = guests.flatMap((g) => (isOf(g, type) && g.name !== undefined ? [g.name] : []))
   const nameless = vmidIn(nameOrId) === undefined ? namelessHint(guests, type) : undefined
   return fail('not-found', `${noun} "${nameOrId}" not found`, {
-    hint: [
-      ...(near === undefined ? [] : [`Did you mean "${near}"?`]),
-      ...(nameless === undefined ? [] : [`${nameless}.`]),
-      `See: ${list}`,
-    ].join(' '),
+    hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, prose`See: ${list}`)}`,
     details: {name: nameOrId},
     ...(nameless !== undefined && {isDefinite: false}),
   })

@@ -4,6 +4,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeCandidate, Placement} from '../../domain/placement/placement.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /**
  * Returns the requested node, or the best one.
@@ -47,7 +48,7 @@ export function checkNode(
     return err(
       guest === undefined
         ? failure('node-offline', `cannot reach node ${named}: ${reason}`, {
-            hint: 'See: homelab proxmox node list',
+            hint: prose`See: ${homelab`proxmox node list`}`,
             details: {node: named, reason},
           })
         : cannotTake('node-offline', named, guest, reason),
@@ -57,7 +58,7 @@ export function checkNode(
   return err(nodeNotFound(named, nodes))
 }
 
-const OMIT_NODE = 'Omit --node to use the best node, or see: homelab proxmox node list'
+const OMIT_NODE = prose`Omit --node to use the best node, or see: ${homelab`proxmox node list`}`
 
 /**
  * Replaces the advice to omit `--node` if a machine class chose the node.
@@ -67,7 +68,7 @@ export function withClassHint(failed: Failure, boundBy: string | undefined): Fai
   if (boundBy === undefined || failed.hint !== OMIT_NODE) return failed
   return {
     ...failed,
-    hint: `The machine class "${boundBy}" is bound to this node. Use another class, or see: homelab proxmox node list`,
+    hint: prose`The machine class "${boundBy}" is bound to this node. Use another class, or see: ${homelab`proxmox node list`}`,
   }
 }
 
@@ -89,7 +90,7 @@ function noEligibleNode(guest: string, {rejected}: Placement<NodeCandidate>): Fa
     lacks === undefined ? 'refused' : 'no-capacity',
     `no node can take "${guest}": ${rejected.map(({node, reason}) => `${node}: ${reason}`).join('; ')}`,
     {
-      hint: lacks === undefined ? 'See: homelab proxmox node list' : HINTS[lacks],
+      hint: lacks === undefined ? prose`See: ${homelab`proxmox node list`}` : HINTS[lacks],
       details: {rejected},
     },
   )

@@ -24,7 +24,6 @@ import {guestLabel, guestRef, type GuestRef} from '../../domain/guest.js'
 import {blockedText, type BlockedPolicy} from '../../domain/migration/plan.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory, type PlacementFacts} from '../../domain/placement/facts.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {JournalKeeper, type JournalStore} from './journal.js'
@@ -37,6 +36,7 @@ import {counted} from '../../domain/text/lines.js'
 import {PlacementFactsService} from '../placement/facts.js'
 import {DrainWatch} from './watch.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
+import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
 
 interface DrainOptions {
   /** Maximum number of parallel migrations. */
@@ -122,7 +122,7 @@ export class DrainService extends Service {
     const resumed = openSteps(kept).length > 0
     if (resumed && options.plan !== undefined) {
       return fail('conflict', `an interrupted drain of ${node} has its own plan`, {
-        hint: `Resume that drain first: homelab proxmox node drain ${node} (without --plan)`,
+        hint: prose`Resume that drain first: ${homelab`proxmox node drain ${node}`} (without --plan)`,
       })
     }
 
@@ -290,7 +290,7 @@ export class DrainService extends Service {
         'refused',
         `${node} is not empty, new guests were started there: ${late.map((guest) => guestLabel(guest)).join(', ')}`,
         {
-          hint: `Run the drain again: homelab proxmox node drain ${node}`,
+          hint: prose`Run the drain again: ${homelab`proxmox node drain ${node}`}`,
           details: {node, guests: late.map(({vmid}) => vmid)},
         },
       )
@@ -336,7 +336,7 @@ function unitsOf(steps: readonly MoveStep[]) {
 
 function outdated(node: string, problems: readonly string[]): Failure {
   return failure('refused', `the saved plan is outdated: ${problems.join('; ')}`, {
-    hint: `Make a new plan: homelab proxmox node drain ${node} --dry-run --plan FILE`,
+    hint: prose`Make a new plan: ${homelab`proxmox node drain ${node} --dry-run --plan FILE`}`,
     details: {node, problems},
   })
 }
@@ -364,14 +364,12 @@ function blockedFailure({away, blocked, node, shutdowns, whenBlocked}: DrainPlan
     'refused',
     `${away.length === 0 ? 'nothing was moved' : 'the other guests were not moved'}, because ${counted(stuck.length, 'guest')} cannot leave ${node}: ${blockedText(stuck)}`,
     {
-      hint: [
-        ...(held !== undefined && held.vmids.size > 0
-          ? [
-              `Let HA move its guests: run this on ${node} as root, then drain it again: ${shellLine(maintenanceCommand(node, true))} (cannot be done from here: ${held.why.message})`,
-            ]
-          : []),
+      hint: sentences(
+        held !== undefined &&
+          held.vmids.size > 0 &&
+          prose`Let HA move its guests: run this on ${node} as root, then drain it again: ${runOn('node', node)`${maintenanceCommand(node, true)}`} (cannot be done from here: ${held.why.message})`,
         `${stuck.every(({vmid}) => held?.vmids.has(vmid)) ? 'Or' : 'Fix this, or'} choose how to handle them: ${choices.join(', ')}`,
-      ].join('. '),
+      ),
       details: {node, blocked: stuck.map(({reason, vmid}) => ({vmid, reason}))},
     },
   )
@@ -392,10 +390,10 @@ function stoppedFailure(failed: Failure, journal: DrainJournal): Failure {
   return {
     ...failed,
     message: `the drain of ${node} stopped: ${counted(movedAway - moving, 'guest')} moved${underWay}, ${open} not started: ${failed.message}`,
-    hint: [
-      ...(failed.hint === undefined ? [] : [failed.hint]),
-      `To resume: homelab proxmox node drain ${node}; to move the guests back: homelab proxmox node return ${node}`,
-    ].join('. '),
+    hint: sentences(
+      failed.hint,
+      prose`To resume: ${homelab`proxmox node drain ${node}`}; to move the guests back: ${homelab`proxmox node return ${node}`}`,
+    ),
     details: {
       ...failed.details,
       drain: {node, away: movedAway, open},

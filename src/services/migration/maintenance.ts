@@ -3,8 +3,8 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -46,7 +46,7 @@ export class MaintenanceMode extends Service {
       .mapErr((failed) => ({
         ...failed,
         message: `cannot change the maintenance mode of ${node}: ${failed.message}`,
-        hint: `To do it on ${node}, as root: ${shellLine(words)}`,
+        hint: prose`To do it on ${node}, as root: ${runOn('node', node)`${words}`}`,
       }))
   }
 
@@ -85,7 +85,7 @@ export class MaintenanceMode extends Service {
         const [guest] = missing
         if (guest !== undefined && isReady) return err(notMoved(guest, node, direction))
         return fail('refused', `HA did not ${direction === 'away' ? 'start' : 'end'} the maintenance mode of ${node}`, {
-          hint: 'To see what HA does: homelab proxmox ha status',
+          hint: prose`To see what HA does: ${homelab`proxmox ha status`}`,
           details: {node},
         })
       }
@@ -102,7 +102,7 @@ export class MaintenanceMode extends Service {
 function notMoved(guest: Guest, node: string, direction: 'away' | 'back'): Failure {
   const destination = direction === 'away' ? `away from ${node}` : `back to ${node}`
   return failure('refused', `HA cannot move ${guestLabel(guest)} ${destination}`, {
-    hint: `To see why: homelab proxmox task why ${guest.vmid}; to see what HA does: homelab proxmox ha status`,
+    hint: prose`To see why: ${homelab`proxmox task why ${guest.vmid}`}; to see what HA does: ${homelab`proxmox ha status`}`,
     details: {vmid: guest.vmid, node: guest.node, ...(guest.haState !== undefined && {haState: guest.haState})},
   })
 }

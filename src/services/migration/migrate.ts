@@ -32,6 +32,7 @@ import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {PoolGuard, type WrittenVolume} from '../storage/pool-guard.js'
 
@@ -74,7 +75,7 @@ function withTargetHint(failed: Failure): Failure {
 
 function cannotLeave(guest: Guest): Failure {
   return failure('node-offline', `cannot move ${guestLabel(guest)}: its node ${guest.node} is offline`, {
-    hint: 'Start the node first; see: homelab proxmox cluster status',
+    hint: prose`Start the node first; see: ${homelab`proxmox cluster status`}`,
     details: {node: guest.node, vmid: guest.vmid},
   })
 }
@@ -253,7 +254,7 @@ export class MigrateService extends Service {
       const moved: MovedGuest = {...changeOf(now, status, true), from: guest.node, manner: mode, task}
       return running && status === 'stopped'
         ? failAsync('task-failed', `${guestLabel(now)} is on ${now.node}, but not running`, {
-            hint: `To start it: homelab proxmox ${topicOf(now.type)} start ${now.vmid}`,
+            hint: prose`To start it: ${homelab`proxmox ${topicOf(now.type)} start ${now.vmid}`}`,
             upid: task.upid,
             details: {vmid: now.vmid, node: now.node, from: guest.node},
           })
@@ -301,7 +302,7 @@ export class MigrateService extends Service {
         const canMoveStopped = snapshotMigrationBlocker({...moving, status: 'stopped'}, index, target) === undefined
         const remedy = canMoveStopped
           ? `Shut it down first. Only ZFS disks that are replicated to ${target} move live with snapshots`
-          : `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
+          : prose`Delete the snapshots first: ${homelab`proxmox snapshot list ${guest.vmid}`}`
         return {refusal: cannotMove(guest, target, {reason: tie, remedy})}
       }
 
@@ -338,7 +339,7 @@ export class MigrateService extends Service {
         // The user has chosen the node, so a rule that is not understood is left to HA.
         const rules = {...facts.rules, unknown: []}
         const reason = ha && haObstacle(guest.vmid, ha.failback, target, rules, usable)
-        const remedy = 'Change the rule first; see: homelab proxmox ha rule list'
+        const remedy = prose`Change the rule first; see: ${homelab`proxmox ha rule list`}`
         return reason === undefined ? undefined : cannotMove(guest, target, {reason, remedy})
       })
       .orElse(() => okAsync(undefined))
@@ -347,12 +348,12 @@ export class MigrateService extends Service {
   private refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
     if (guest.lock !== undefined) {
       return failure('locked', `${guestLabel(guest)} is locked (${guest.lock})`, {
-        hint: `To see why: homelab proxmox ${topicOf(guest.type)} unlock ${guest.vmid} --dry-run`,
+        hint: prose`To see why: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid} --dry-run`}`,
         details: {vmid: guest.vmid, lock: guest.lock},
       })
     }
 
-    const obstacle = migrationObstacle(guest.type, check, request)
+    const obstacle = migrationObstacle(guest, check, request)
     return obstacle === undefined ? undefined : cannotMove(guest, request.target, obstacle)
   }
 }
@@ -366,7 +367,7 @@ interface FoundGuest {
 
 function cannotMove(guest: Guest, target: string, {reason, remedy}: Obstacle): Failure {
   return failure('refused', `cannot move ${guestLabel(guest)} to ${target}: ${reason}`, {
-    hint: remedy.replace(/\bNAME\b/, String(guest.vmid)),
+    hint: remedy,
     details: {vmid: guest.vmid, node: guest.node, target},
   })
 }
@@ -379,7 +380,7 @@ function stateOf({running}: MoveCandidate): string {
 
 function notMoved(guest: Guest, target: string, why: string, upid: string): Failure {
   return failure('task-failed', `${guestLabel(guest)} is on ${guest.node} instead of ${target}: ${why}`, {
-    hint: 'HA rules or groups may forbid this node. See: homelab proxmox ha status',
+    hint: prose`HA rules or groups may forbid this node. See: ${homelab`proxmox ha status`}`,
     upid,
     details: {vmid: guest.vmid, node: guest.node, target, ...(guest.haState !== undefined && {haState: guest.haState})},
   })

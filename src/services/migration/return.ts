@@ -6,9 +6,9 @@ import type {PlacementPolicy} from '../../domain/placement/reach.js'
 import {withMaintenance} from '../../domain/migration/drain.js'
 import {moveModeOf} from '../../domain/migration/preconditions.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {blockedText, type BlockedGuest, type PlannedMove} from '../../domain/migration/plan.js'
 import {haReturns, planReturn, type PlannedStart, type ReturnPlan} from '../../domain/migration/return.js'
+import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {JournalKeeper} from './journal.js'
@@ -278,14 +278,14 @@ function resultOf(
 
 function maintained(node: string): Failure {
   return failure('refused', `cannot move guests back: ${node} is in maintenance mode`, {
-    hint: `Disable it first: homelab proxmox node maintenance off ${node}; or on ${node}, as root: ${shellLine(maintenanceCommand(node, false))}`,
+    hint: prose`Disable it first: ${homelab`proxmox node maintenance off ${node}`}; or on ${node}, as root: ${runOn('node', node)`${maintenanceCommand(node, false)}`}`,
     details: {node},
   })
 }
 
 function allBlocked({blocked, node}: NodeReturnPlan): Failure {
   return failure('refused', `no guest can move back to ${node}: ${blockedText(blocked)}`, {
-    hint: `Fix this, then run: homelab proxmox node return ${node}`,
+    hint: prose`Fix this, then run: ${homelab`proxmox node return ${node}`}`,
     details: {node, blocked: blocked.map(({reason, vmid}) => ({vmid, reason}))},
   })
 }
@@ -297,11 +297,11 @@ function elsewhere(move: PlannedMove, node: string): Failure {
 }
 
 function stoppedFailure(failed: Failure, {node, steps}: DrainJournal): Failure {
-  const resume = `To resume: homelab proxmox node return ${node}`
+  const resume = prose`To resume: ${homelab`proxmox node return ${node}`}`
   return {
     ...failed,
     message: `the return to ${node} stopped, ${steps.length} guests are not back yet: ${failed.message}`,
-    hint: failed.hint === undefined ? resume : `${failed.hint}. ${resume}`,
+    hint: sentences(failed.hint, resume),
     details: {...failed.details, return: {node, open: steps.length}},
   }
 }

@@ -3,6 +3,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest, type GuestRef} from '../../domain/guest.js'
 import {nodeNotFound} from '../../domain/node/node.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
@@ -47,7 +48,7 @@ export class DrainWatch extends Service {
       if (member === undefined) return err(nodeNotFound(node, members))
       if (cluster === undefined || members.length < 2) {
         return fail('refused', `cannot move guests: ${node} is the only node`, {
-          hint: 'Shut them down instead: homelab proxmox vm shutdown --all, homelab proxmox lxc shutdown --all',
+          hint: prose`Shut them down instead: ${homelab`proxmox vm shutdown --all`}, ${homelab`proxmox lxc shutdown --all`}`,
           details: {node},
         })
       }
@@ -56,7 +57,7 @@ export class DrainWatch extends Service {
       return member.online
         ? ok(undefined)
         : fail('node-offline', `cannot move guests: node ${node} is offline`, {
-            hint: 'See: homelab proxmox cluster status',
+            hint: prose`See: ${homelab`proxmox cluster status`}`,
             details: {node},
           })
     })
@@ -133,7 +134,7 @@ export function isMoving({haState, lock}: Guest): boolean {
 
 function noQuorum(): Failure {
   return failure('no-quorum', 'cannot move guests: the cluster has no quorum', {
-    hint: 'See which nodes are missing: homelab proxmox cluster status',
+    hint: prose`See which nodes are missing: ${homelab`proxmox cluster status`}`,
   })
 }
 

@@ -3,6 +3,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
@@ -51,7 +52,7 @@ export class PhysicalDiskService extends Service {
 
 function offline(node: string): Failure {
   return failure('node-offline', `cannot list the disks of ${node}: it is offline`, {
-    hint: 'See: homelab proxmox cluster status',
+    hint: prose`See: ${homelab`proxmox cluster status`}`,
     details: {node},
   })
 }

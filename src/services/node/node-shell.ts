@@ -3,7 +3,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {bytesSource} from '../../domain/text/bytes.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {joinProse, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {BeforeWrite} from '../operation/before-write.js'
 
@@ -50,12 +50,12 @@ export async function isRootLogin(pve: Pve): Promise<boolean> {
 export interface ShellObstacle {
   readonly reason: string
   /** How to repair the connection. */
-  readonly hint?: string | undefined
+  readonly hint?: Prose | undefined
 }
 
 /** Joins the hint for repairing SSH, if there is one, and the alternatives. */
-export function withSshHint(sshHint: string | undefined, alternative: string): string {
-  return sshHint === undefined ? alternative : `${sshHint}\n${alternative}`
+export function withSshHint(sshHint: Prose | undefined, alternative: Prose): Prose {
+  return joinProse([sshHint, alternative], '\n')
 }
 
 /** Returns why SSH gives no root shell on a node, or undefined if it does. Opens one SSH connection. */
@@ -88,7 +88,7 @@ export function wordOf(value: Parameters[string]): string {
 /** The refusal of a mount point whose folder the node does not have. */
 export function missingPath(key: string, path: string, node: string): Failure {
   return failure('refused', `${key} mounts ${path}, which does not exist on ${node}`, {
-    hint: `Mount its disk, or create it on ${node}: ${shellLine(['mkdir', '-p', path])}`,
+    hint: prose`Mount its disk, or create it on ${node}: ${runOn('node', node)`mkdir -p ${path}`}`,
     details: {reason: 'missing-path', node, key, path},
   })
 }

@@ -9,6 +9,7 @@ import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operat
 import {Service} from '../service.js'
 
 import type {DrainJournal} from '../../domain/migration/journal.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {NodeRepository, NodePowerRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 
@@ -89,7 +90,7 @@ export class NodePowerService extends Service {
       return verb === 'shutdown'
         ? ok(false)
         : fail('node-offline', `node ${node} is offline`, {
-            hint: `To switch it on: homelab proxmox node wake ${node}`,
+            hint: prose`To switch it on: ${homelab`proxmox node wake ${node}`}`,
             details: {node},
           })
     }
@@ -108,7 +109,7 @@ export class NodePowerService extends Service {
       return fail('refused', `guests are running on ${node}: ${here.map((guest) => guestLabel(guest)).join(', ')}`, {
         hint: single
           ? 'Shut them down first, or use --force: Proxmox VE then shuts them down'
-          : `Move them first: homelab proxmox node drain ${node}; or use --force`,
+          : prose`Move them first: ${homelab`proxmox node drain ${node}`}; or use --force`,
         details: {node, guests: here.map(({vmid}) => vmid)},
       })
     }
@@ -121,7 +122,7 @@ export class NodePowerService extends Service {
     return keeps
       ? ok(true)
       : fail('no-quorum', `without ${node} the cluster has no quorum: ${left} of ${all} votes are left`, {
-          hint: 'Start the other nodes first (homelab proxmox cluster status), or use --force',
+          hint: prose`Start the other nodes first, or use --force. See: ${homelab`proxmox cluster status`}`,
           details: {node, votesLeft: left, votes: all},
         })
   }
@@ -176,7 +177,7 @@ export class NodePowerService extends Service {
         waitFailure && {
           ...waitFailure,
           details: {node},
-          hint: 'The request was sent. To check: homelab proxmox node list',
+          hint: prose`The request was sent. To check: ${homelab`proxmox node list`}`,
         }
       )
     }

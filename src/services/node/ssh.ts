@@ -4,6 +4,7 @@ import {nodeNotFound} from '../../domain/node/node.js'
 import {Service} from '../service.js'
 import type {Pve} from '../../repositories/pve.js'
 import {configuredHost, nodeTarget, type NodeTarget, type SshSettings} from '../../domain/shell/ssh-command.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Finds the SSH addresses that nodes have in their own network. The client connects with `NodeRoutes` instead. */
 export class NodeSshService extends Service {
@@ -19,7 +20,7 @@ export class NodeSshService extends Service {
     return this.cluster.status().andThen(({members}) =>
       members.length === 1 && members[0]?.node === node
         ? fail('refused', `${node} is the only node: HA cannot move its guests`, {
-            hint: 'Shut them down instead: homelab proxmox vm shutdown --all, homelab proxmox lxc shutdown --all',
+            hint: prose`Shut them down instead: ${homelab`proxmox vm shutdown --all`}, ${homelab`proxmox lxc shutdown --all`}`,
             details: {node},
           })
         : ok(),

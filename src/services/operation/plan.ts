@@ -2,6 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {WaitOptions} from './wait-options.js'
 
 /** The task of a change. If the command did not wait, there is `upid` but no `task`. */
@@ -18,7 +19,7 @@ export interface Plan<Preview extends object = object, Done extends TaskResult =
   readonly preview: Preview
   /** False if there is nothing to do. */
   readonly changes: boolean
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /** The equivalent commands of Proxmox VE's own tools, for a shell on the node. */
   readonly commands: readonly NativeLine[]
   /** True if data is lost. */

@@ -4,6 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {LOCK_ATTEMPTS} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {isLockTimeout, isVmidTaken} from '../../repositories/failure.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -65,8 +66,11 @@ export async function recoverTask<T = string>(
   const late = await findLostTask(pve, task, sinceMs, signal)
   if (late !== undefined) return ok(late)
   if (isVmidTaken(second.error)) return second
-  const filter = task.type === undefined ? '' : ` --type ${task.type}`
-  return err({...failed, hint: `To check for the task: homelab proxmox task list --node ${task.node}${filter}`})
+  const filter = task.type === undefined ? [] : ['--type', task.type]
+  return err({
+    ...failed,
+    hint: prose`To check for the task: ${homelab`proxmox task list --node ${task.node} ${filter}`}`,
+  })
 }
 
 /**

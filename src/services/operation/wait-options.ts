@@ -1,8 +1,8 @@
 import {err, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {Waiting} from '../../domain/time/until.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** The current step of a long operation. */
 export interface Step {
@@ -24,7 +24,7 @@ export interface WaitOptions {
    * Called before steps that must not be interrupted. During them, an interrupt aborts the signal but no requests.
    * `left` is shown to users who force the program to exit. Call the returned function after these steps.
    */
-  readonly onCritical?: (left: string) => () => void
+  readonly onCritical?: (left: Prose) => () => void
   readonly onStep?: (step: Step) => void
   /** True if no percentages are shown. Each task is then one step, and its log is not read for progress. */
   readonly stepsOnly?: boolean
@@ -32,10 +32,10 @@ export interface WaitOptions {
   readonly onLog?: (lines: readonly string[]) => void
   /** Called with the UPID of each task, and with undefined when it has ended. */
   readonly onTask?: (upid: string | undefined) => void
-  /** Called with the warnings of successful steps. `source` is set if the text quotes the server. */
-  readonly onWarning?: (text: string, source?: 'task-log') => void
+  /** Called with the warnings of successful steps. */
+  readonly onWarning?: (text: Prose) => void
   /** Called with advice that the user needs while the wait continues. */
-  readonly onNote?: ((text: string) => void) | undefined
+  readonly onNote?: ((text: Prose) => void) | undefined
   /** Called after each poll; with the failure if the server could not be reached. `wait` identifies the operation. */
   readonly onAnswer?: (wait: string, lost: Failure | undefined) => void
 }
@@ -72,7 +72,7 @@ function endOfWait(kind: 'interrupted' | 'timeout', what: string, upid?: string)
   const extras =
     upid === undefined
       ? {}
-      : {upid, hint: `The task is still running. To wait for it again: homelab proxmox task wait ${shellWord(upid)}`}
+      : {upid, hint: prose`The task is still running. To wait for it again: ${homelab`proxmox task wait ${upid}`}`}
   return failure(kind, `${kind === 'timeout' ? 'timed out' : 'interrupted while'} waiting for ${what}`, extras)
 }
 

@@ -18,10 +18,11 @@ import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
-import {BackupInventoryService, skippedBackups} from '../backup/find.js'
+import {BackupInventoryService, skippedBackupsText} from '../backup/find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {within} from '../operation/within.js'
@@ -42,7 +43,7 @@ interface GuestDetails {
   /** False only if all storages could be read. */
   readonly hasBackups?: boolean
   /** Why some backup storages were not asked. */
-  readonly backupsSkipped?: string
+  readonly backupsSkipped?: Prose
   readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {readonly createdAt: string}
 }
 
@@ -107,7 +108,7 @@ export class ShowGuestService extends Service {
       nics: settings && nicsOf(guest.type, settings),
       snapshots: snapshotSet?.snapshots,
       hasBackups: hasBackups || isComplete ? hasBackups : undefined,
-      backupsSkipped: skipped && skippedBackups(skipped).message,
+      backupsSkipped: skipped && skippedBackupsText(skipped),
       lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
     })
   }

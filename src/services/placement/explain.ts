@@ -6,6 +6,7 @@ import type {PlacementPolicy} from '../../domain/placement/reach.js'
 import {placementReason, type NodeCandidate, type Placement, type Rejection} from '../../domain/placement/placement.js'
 import {readable, readableParts, type ScorePart} from '../../domain/placement/score.js'
 import {runningMemory, type PlacementFacts, type PlacementGuest} from '../../domain/placement/facts.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {chooseNode} from '../lookup/node.js'
 import {GuestService} from '../lookup/guests.js'
 import {PlacementFactsService} from './facts.js'
@@ -136,7 +137,7 @@ function withArrival(facts: PlacementFacts, guest: PlacementGuest, to: string): 
 }
 
 function noOtherNode(failed: Failure, guest: PlacementGuest, nodes: number): Failure {
-  const hint = `To see why: homelab proxmox placement explain ${guest.vmid}`
+  const hint = prose`To see why: ${homelab`proxmox placement explain ${guest.vmid}`}`
   const message =
     nodes < 2
       ? `cannot move ${guestLabel(guest)}: ${guest.node} is the only node`

@@ -6,6 +6,7 @@ import type {PlacementFacts} from '../../domain/placement/facts.js'
 import {withPositiveAffinities, type NodeAffinity} from '../../domain/placement/ha-rules.js'
 import {STRANDING_ADVICE, strandingRisk} from '../../domain/placement/ha-stranding.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {Service} from '../service.js'
 import {PlacementFactsService} from './facts.js'
 
@@ -49,13 +50,13 @@ export class HaStrandingService extends Service {
   }
 
   /** The warnings for putting a guest under HA. A failed check is a warning too, because it must not block the change. */
-  warnings(vmid: number, planned?: PlannedSetup): ResultAsync<string[], never> {
+  warnings(vmid: number, planned?: PlannedSetup): ResultAsync<Prose[], never> {
     return this.steps(async function* () {
       const resources = yield* this.cluster.resources()
       if (resources.nodes.length === 1) return ok([])
       const guest = resources.guests.find((candidate) => candidate.vmid === vmid)
       if (guest === undefined)
-        return ok([`after guest ${vmid} is created, check its disks with: homelab doctor --check ha`])
+        return ok([prose`after guest ${vmid} is created, check its disks with: ${homelab`doctor --check ha`}`])
       const facts = yield* this.facts(resources)
       const risk = yield* this.riskOf(guest, facts, planned)
       if (risk === undefined) return ok([])

@@ -5,6 +5,7 @@ import type {Format} from '../../domain/resource/format.js'
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
 import type {Change, Desired, Resource, ResourceId, SecretReference} from '../../domain/resource/resource.js'
 import type {Settings, Value} from '../../domain/resource/settings.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {EntryRequest} from '../../repositories/entry.js'
 import type {ClusterReader} from '../../repositories/resource/reader.js'
@@ -95,9 +96,9 @@ export interface Assessment {
   /** How the change is made, if that is not obvious. */
   readonly notes?: readonly string[]
   /** Side effects that the user should know, as sentences without the name of the resource. */
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /** The parts of the change that `undo` cannot revert. */
-  readonly irreversible?: readonly string[]
+  readonly irreversible?: readonly Prose[]
   /** True if data is lost. */
   readonly destructive?: boolean
   /** True if the change can block access to the nodes. */

@@ -11,6 +11,7 @@ import {
   type Resource,
 } from '../../domain/resource/resource.js'
 import {asRecord} from '../../domain/unknown-value.js'
+import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {Comparison} from './compare.js'
 import type {Assessment, Refusal} from './kind.js'
 import {kindOf} from './stages.js'
@@ -21,7 +22,7 @@ export interface ResourceProblem extends Partial<Position> {
   /** Path in the document, e.g. `disks.scsi0`. */
   readonly key?: string
   readonly message: string
-  readonly hint?: string
+  readonly hint?: Prose
 }
 
 /** What `diff` and `apply` say about one resource. Empty lists are absent. */
@@ -44,9 +45,9 @@ export interface ResourceReport {
   /** Keys of secrets, which cannot be read back. */
   readonly notCompared?: readonly string[]
   readonly notes?: readonly string[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /** What `undo` cannot revert. */
-  readonly irreversible?: readonly string[]
+  readonly irreversible?: readonly Prose[]
   readonly problems?: readonly ResourceProblem[]
 }
 
@@ -125,10 +126,14 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
   const code = problems.every((problem) => problem.code === first.code) ? first.code : 'refused'
   const details = {problems}
   if (problems.length === 1) return failure(code, lines.join(''), defined({hint: first.hint, details}))
-  const withHints = lines.map((line, index) =>
-    problems[index]?.hint === undefined ? line : `${line} (${problems[index].hint})`,
-  )
-  return failure(code, [`${problems.length} problems`, ...withHints].join('\n'), {hint: 'Nothing was changed', details})
+  // A message cannot hold a command, so those hints follow the list.
+  const hints: Prose[] = ['Nothing was changed']
+  for (const [index, {hint, resource}] of problems.entries()) {
+    if (typeof hint === 'string') lines[index] += ` (${hint})`
+    else if (hint !== undefined) hints.push(prose`${resource}: ${hint}`)
+  }
+
+  return failure(code, [`${problems.length} problems`, ...lines].join('\n'), {hint: joinProse(hints, '\n'), details})
 }
 
 function problemOf({failure: {hint, kind, message}, key}: Refusal, desired: Desired): ResourceProblem {

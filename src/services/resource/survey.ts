@@ -2,6 +2,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
 import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {keyOf, stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
+import {prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compare, type Comparison} from './compare.js'
 import type {ApplySettings, Assessment, PlanContext} from './kind.js'
@@ -161,7 +162,7 @@ async function withoutRefused(
   const skipped = refusals.map(({failure: {hint, message}, key}) => {
     const name =
       key === undefined ? '' : `${fileKeyOf({kind: change.kind, settings: {...change.settings, ...before}}, key)}: `
-    return `${name}${message}${hint === undefined ? '' : ` (${hint})`}`
+    return prose`${name}${message}${hint === undefined ? '' : prose` (${hint})`}`
   })
   const unchanged: Desired = {...desired, isAbsent: present === undefined, patch: () => ({})}
   const nothing = {desired: unchanged, present, assessment: {irreversible: skipped}}

@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {parseTags, topicOf, type Guest} from '../../domain/guest.js'
 import {isCreationTask} from '../../domain/restore-test/test-guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {DeleteService} from '../guest/delete.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -35,7 +36,7 @@ export class TestGuestRemoval extends Service {
       if (unused.length === 0) return ok(yield* destroy())
       const volumes = unused.map(({volume}) => volume).join(', ')
       return fail('refused', `that would also delete ${volumes}, which the restore did not make`, {
-        hint: `On the node, remove the "unused" lines from the guest's configuration file. Then run: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --force`,
+        hint: prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} --force`}`,
       })
     })
   }

@@ -1,11 +1,12 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {shellWord, agentCommand} from '../../domain/text/shell-words.js'
+import {agentCommand} from '../../domain/text/shell-words.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {byteText} from '../../domain/text/bytes.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {isResponseAborted} from '../../repositories/failure.js'
 import {AgentRepository, type CommandState} from '../../repositories/guest/agent.js'
 import {checkDeadline, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
@@ -163,7 +164,7 @@ function noSuchProgram({node, vmid, ...vm}: Guest, program: string): Failure {
 
 function tooMuchInput(): Failure {
   return failure('usage', 'the input is larger than 64 KiB, the limit of the guest agent', {
-    hint: 'Copy it into the guest first (homelab proxmox vm file push), or use homelab proxmox vm ssh',
+    hint: prose`Copy it into the guest first: ${homelab`proxmox vm file push`}, or use: ${homelab`proxmox vm ssh`}`,
     details: {reason: 'input-too-large', maxBytes: MAX_INPUT_BYTES},
   })
 }
@@ -177,7 +178,7 @@ function goesOn(gone: Failure, vm: Guest, pid: number): Failure {
   return {
     ...gone,
     message: `${gone.message}; it keeps running in the guest`,
-    hint: `To check it: homelab proxmox vm exec ${shellWord(name)} -- ps -fp ${pid}. To stop it: homelab proxmox vm exec ${shellWord(name)} -- kill ${pid}`,
+    hint: prose`To check it: ${homelab`proxmox vm exec ${name} -- ps -fp ${pid}`}. To stop it: ${homelab`proxmox vm exec ${name} -- kill ${pid}`}`,
     details: {...gone.details, vmid: vm.vmid, node: vm.node, pid},
   }
 }
@@ -198,20 +199,20 @@ export function withRemedy(failed: Failure, vm: Pick<Guest, 'name' | 'vmid'>): F
   const name = vm.name ?? vm.vmid
   switch (failed.details?.reason) {
     case 'not-running':
-      return {...failed, hint: `Start it first: homelab proxmox vm start ${shellWord(name)}`}
+      return {...failed, hint: prose`Start it first: ${homelab`proxmox vm start ${name}`}`}
     case 'agent-not-configured':
       return {
         ...failed,
-        hint: `Install qemu-guest-agent in the guest, and enable it: homelab proxmox vm set ${shellWord(name)} agent=1. Then restart the VM: homelab proxmox vm reboot ${shellWord(name)}`,
+        hint: prose`Install qemu-guest-agent in the guest, and enable it: ${homelab`proxmox vm set ${name} agent=1`}. Then restart the VM: ${homelab`proxmox vm reboot ${name}`}`,
       }
 
     case 'agent-frozen':
-      return {...failed, hint: `To thaw them: homelab proxmox vm agent fsfreeze thaw ${shellWord(name)}`}
+      return {...failed, hint: prose`To thaw them: ${homelab`proxmox vm agent fsfreeze thaw ${name}`}`}
     case 'agent-not-answering':
     case 'agent-fell-silent':
       return {
         ...failed,
-        hint: `If the VM is still booting: homelab proxmox vm wait ${shellWord(name)} --for agent. If it is paused: homelab proxmox vm resume ${shellWord(name)}. Otherwise qemu-guest-agent is not installed in the guest, does not run or hangs: log in (homelab proxmox vm console ${shellWord(name)}) and start it with "systemctl restart qemu-guest-agent"`,
+        hint: prose`If the VM is still booting: ${homelab`proxmox vm wait ${name} --for agent`}. If it is paused: ${homelab`proxmox vm resume ${name}`}. Otherwise qemu-guest-agent is not installed in the guest, does not run or hangs. Log in: ${homelab`proxmox vm console ${name}`}, and start it: ${runOn('guest', String(name))`systemctl restart qemu-guest-agent`}`,
       }
 
     default:

@@ -1,5 +1,4 @@
 import {err, errAsync, ok, ResultAsync, type Result, okAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf, topicOf, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
 import {serialPortIn} from '../../domain/shell/serial-port.js'
@@ -9,6 +8,7 @@ import {readUpid} from '../../domain/task/upid.js'
 import {closest} from '../../domain/text/suggest.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
@@ -81,7 +81,7 @@ export class ConsoleService extends Service {
         )
       if (node.status === 'offline')
         return failAsync('node-offline', `node ${name} is offline`, {
-          hint: 'To list the nodes: homelab proxmox node list',
+          hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
         })
       return this.consoles.openNode(name)
     })
@@ -213,7 +213,7 @@ export class ConsoleService extends Service {
     return user.includes('!')
       ? failure('authentication', message, {
           ...extras,
-          hint: `The consoles of this server do not accept API tokens. Add a context with a password, and select it with -c: homelab auth login URL --user NAME@REALM --name password --no-create-token, or open it in the web interface: ${webUrl ?? ''}`,
+          hint: prose`The consoles of this server do not accept API tokens. Add a context with a password, and select it with -c: ${homelab`auth login URL --user NAME@REALM --name password --no-create-token`}, or open it in the web interface: ${webUrl ?? ''}`,
         })
       : failure('authentication', message, {...extras, ...seeLog(upid)})
   }
@@ -236,31 +236,31 @@ export function notRunning(guest: Guest): Failure {
   const topic = topicOf(guest.type)
   return guest.template
     ? failure('refused', `${guestLabel(guest)} is a template and has no console`, {
-        hint: `Create a ${guestNoun(guest.type)} from it: homelab proxmox ${topic} create NAME ${shellWord(nameOf(guest))}`,
+        hint: prose`Create a ${guestNoun(guest.type)} from it: ${homelab`proxmox ${topic} create NAME ${nameOf(guest)}`}`,
         details: {reason: 'template'},
       })
     : failure('refused', `${guestLabel(guest)} is not running`, {
-        hint: `Start it: homelab proxmox ${topic} start ${shellWord(nameOf(guest))}`,
+        hint: prose`Start it: ${homelab`proxmox ${topic} start ${nameOf(guest)}`}`,
         details: {reason: 'not-running'},
       })
 }
 
 function noSerial(vm: Guest, port: string, pending: boolean, webUrl: string): Failure {
-  const restart = `homelab proxmox vm reboot ${shellWord(nameOf(vm))}`
+  const restart = homelab`proxmox vm reboot ${nameOf(vm)}`
   return pending
     ? failure('refused', `${guestLabel(vm)} gets its serial port after a restart`, {
-        hint: `Restart it: ${restart}`,
+        hint: prose`Restart it: ${restart}`,
         details: {reason: 'serial-port-pending'},
       })
     : failure('refused', `${guestLabel(vm)} has no serial port for a console`, {
-        hint: `To add one: homelab proxmox vm config set ${shellWord(nameOf(vm))} ${port}=socket, then ${restart}. Its screen in the web interface: ${webUrl}`,
+        hint: prose`To add one: ${homelab`proxmox vm config set ${nameOf(vm)} ${port}=socket`}, then ${restart}. Its screen in the web interface: ${webUrl}`,
         details: {reason: 'no-serial-port'},
       })
 }
 
 function wrongSerial(vm: Guest, port: string): Failure {
   return failure('refused', `${port} of ${guestLabel(vm)} is a hardware port, without a console`, {
-    hint: `Add a virtual serial port: homelab proxmox vm config set ${shellWord(nameOf(vm))} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`,
+    hint: prose`Add a virtual serial port: ${homelab`proxmox vm config set ${nameOf(vm)} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`}`,
     details: {reason: 'no-serial-port'},
   })
 }
@@ -268,8 +268,8 @@ function wrongSerial(vm: Guest, port: string): Failure {
 function noSuchNode(name: string, known: readonly string[]): Failure {
   const near = closest(name, known)
   return failure('not-found', `node "${name}" not found`, {
-    hint: `${near === undefined ? '' : `Did you mean ${near}? `}To list the nodes: homelab proxmox node list`,
+    hint: prose`${near === undefined ? '' : `Did you mean ${near}? `}To list the nodes: ${homelab`proxmox node list`}`,
   })
 }
 
-const seeLog = (upid: string): {hint: string} => ({hint: `See its log: homelab proxmox task log ${shellWord(upid)}`})
+const seeLog = (upid: string): {hint: Prose} => ({hint: prose`See its log: ${homelab`proxmox task log ${upid}`}`})

@@ -5,6 +5,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isPlainWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {Service} from '../service.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
 import {AgentService, type CommandEnd} from './agent.js'
@@ -149,7 +150,7 @@ function scriptFailed(vm: Guest, [path = '']: readonly string[], {exitCode, stde
       'not-supported',
       `${guestLabel(vm)} lacks base64 or sha256sum, which are needed to copy larger files`,
       {
-        hint: `Copy it over SSH: homelab proxmox vm ip ${vm.name ?? vm.vmid} prints the address for scp`,
+        hint: prose`Copy it over SSH. To print the address for scp: ${homelab`proxmox vm ip ${vm.name ?? vm.vmid}`}`,
         details: {reason: 'no-tools'},
       },
     )
@@ -167,7 +168,7 @@ function scriptFailed(vm: Guest, [path = '']: readonly string[], {exitCode, stde
 
 function tooLarge(vm: Guest, what: string): Failure {
   return failure('refused', `${what} is larger than 16 MiB, the limit of the guest agent of ${guestLabel(vm)}`, {
-    hint: `Copy it over SSH: homelab proxmox vm ip ${vm.name ?? vm.vmid} prints the address for scp`,
+    hint: prose`Copy it over SSH. To print the address for scp: ${homelab`proxmox vm ip ${vm.name ?? vm.vmid}`}`,
     details: {reason: 'file-too-large', maxBytes: MAX_PUSH_BYTES},
   })
 }

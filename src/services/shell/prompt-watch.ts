@@ -3,6 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const TIMEOUT_MS = 60_000
 const LOGIN_PROMPT = /^(?!Last )\S+ login:$/
@@ -41,7 +42,7 @@ export class PromptWatch {
       })
     if (!LOGIN_PROMPT.test(prompt)) return ok()
     return fail('permission', `${what} asks for a login, so the input was not sent`, {
-      hint: 'Only root@pam with its password gets a shell at once. Add such a context, and select it with -c: homelab auth login URL --user root@pam --name password --no-create-token',
+      hint: prose`Only root@pam with its password gets a shell at once. Add such a context, and select it with -c: ${homelab`auth login URL --user root@pam --name password --no-create-token`}`,
     })
   }
 }

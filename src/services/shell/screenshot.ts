@@ -1,7 +1,7 @@
 import {errAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, nameOf, type Guest} from '../../domain/guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 import {ConsoleRepository} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
@@ -44,12 +44,12 @@ export class ScreenshotService extends Service {
 }
 
 function noScreen(vm: Guest, display: string): Failure {
-  const name = shellWord(nameOf(vm))
+  const name = nameOf(vm)
   return failure('not-supported', `${guestLabel(vm)} has no screen, because its display is vga=${display}`, {
     hint:
       display === 'none'
-        ? `Add a display, and restart the VM: homelab proxmox vm config set ${name} vga=std`
-        : `Open its serial console: homelab proxmox vm console ${name}`,
+        ? prose`Add a display, and restart the VM: ${homelab`proxmox vm config set ${name} vga=std`}`
+        : prose`Open its serial console: ${homelab`proxmox vm console ${name}`}`,
     details: {reason: 'no-screen'},
   })
 }

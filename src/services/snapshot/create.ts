@@ -1,6 +1,5 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {
@@ -32,6 +31,7 @@ import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {isTaskStillRunning} from '../operation/wait-options.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 
 const TASKS = {qemu: 'qmsnapshot', lxc: 'vzsnapshot'} as const
@@ -178,14 +178,14 @@ export class SnapshotCreateService extends Service {
     const cannot = `the memory of ${guestLabel(guest)} cannot be stored on "${storage}"`
     if (!state.enabled || !state.active) {
       return failure('refused', `${cannot}, which is not available on node ${guest.node}`, {
-        hint: `Omit --ram, or choose another storage: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
+        hint: prose`Omit --ram, or choose another storage: ${homelab`proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`}`,
         details: {...details, reason: 'storage-not-on-node'},
       })
     }
 
     return state.freeBytes !== undefined && state.freeBytes < memory
       ? failure('no-capacity', `${cannot}: needs ${formatSize(memory)}, free ${formatSize(state.freeBytes)}`, {
-          hint: `Omit --ram, free up space, or choose another storage: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
+          hint: prose`Omit --ram, free up space, or choose another storage: ${homelab`proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`}`,
           details: {...details, reason: 'storage-full', neededBytes: memory, freeBytes: state.freeBytes},
         })
       : undefined
@@ -205,7 +205,7 @@ function nameTaken(guest: Guest, {snapshots}: SnapshotSet, name: string): Failur
   const existing = snapshots.find((snapshot) => snapshot.name === name)
   if (existing === undefined) return undefined
   return failure('already-exists', `${guestLabel(guest)} already has a snapshot "${name}"`, {
-    hint: `Choose another name, or delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)}`,
+    hint: prose`Choose another name, or delete it: ${homelab`proxmox snapshot delete ${guest.vmid} ${name}`}`,
     details: {
       reason: 'snapshot-exists',
       vmid: guest.vmid,
@@ -221,7 +221,10 @@ function withRemains(guest: Guest, name: string, failed: Failure, {snapshots}: S
   if (left?.snapState === undefined) return failed
   return {
     ...failed,
-    hint: `An incomplete snapshot remains. If the guest is locked, unlock it: ${unlockCommand(guest)}; then delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)} --force${failed.hint === undefined ? '' : `. ${failed.hint}`}`,
+    hint: sentences(
+      prose`An incomplete snapshot remains. If the guest is locked, unlock it: ${unlockCommand(guest)}; then delete it: ${homelab`proxmox snapshot delete ${guest.vmid} ${name} --force`}`,
+      failed.hint,
+    ),
     details: {...failed.details, snapshot: name, snapState: left.snapState},
   }
 }

@@ -1,6 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
 import {findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
@@ -19,6 +18,7 @@ import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 const TASKS = {qemu: 'qmdelsnapshot', lxc: 'vzdelsnapshot'} as const
 
@@ -218,9 +218,9 @@ function has({snapshots}: SnapshotSet, name: string): boolean {
 function guestsAmongSnapshots(owner: string, otherGuests: readonly string[], names: readonly string[]): Failure {
   const selectors = [owner, ...otherGuests].flatMap((word) => ['-l', `${/^\d+$/.test(word) ? 'vmid' : 'name'}=${word}`])
   const snapshots = names.filter((name) => !otherGuests.includes(name))
-  const words = shellLine([...selectors, ...(snapshots.length === 0 ? ['SNAPSHOT'] : snapshots)])
+  const words = [...selectors, ...(snapshots.length === 0 ? ['SNAPSHOT'] : snapshots)]
   return failure('usage', `"${otherGuests[0]}" is a guest, not a snapshot of ${owner}; nothing was deleted`, {
-    hint: `To delete snapshots of several guests, select them with -l: homelab proxmox snapshot delete ${words}`,
+    hint: prose`To delete snapshots of several guests, select them with -l: ${homelab`proxmox snapshot delete ${words}`}`,
   })
 }
 
@@ -241,16 +241,16 @@ function withRemedy(
   lock: unknown,
   forced: boolean,
 ): Failure {
-  const again = `homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)} --force`
+  const again = homelab`proxmox snapshot delete ${guest.vmid} ${name} --force`
   const lockName = lock === undefined ? undefined : String(lock)
-  const steps: string[] = []
+  const steps: Prose[] = []
   if (lockName !== undefined)
-    steps.push(`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
-  if (left !== undefined && !forced) steps.push(`To remove it from the configuration anyway: ${again}`)
+    steps.push(prose`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
+  if (left !== undefined && !forced) steps.push(prose`To remove it from the configuration anyway: ${again}`)
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {
     ...failed,
-    ...(steps.length > 0 && {hint: steps.join('. ')}),
+    ...(steps.length > 0 && {hint: sentences(...steps)}),
     details: {
       ...failed.details,
       snapshot: name,

@@ -24,6 +24,7 @@ import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
@@ -157,7 +158,7 @@ export class SnapshotRollbackService extends Service {
         'refused',
         `${guestLabel(guest)} cannot be rolled back to ${target.name}: the storage of ${unavailableDisk.key}, "${unavailableDisk.storage}", is not available on node ${guest.node}`,
         {
-          hint: 'To list the storages: homelab proxmox storage list',
+          hint: prose`To list the storages: ${homelab`proxmox storage list`}`,
           details: {
             reason: 'storage-not-on-node',
             vmid: guest.vmid,
@@ -190,17 +191,19 @@ export class SnapshotRollbackService extends Service {
     const lock = now.value.config['lock']
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
     const tool = topicOf(guest.type)
-    const steps: string[] = []
+    const steps: Prose[] = []
     if (lock !== undefined)
       steps.push(
-        `The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: homelab proxmox ${tool} unlock ${guest.vmid}, then roll back again`,
+        prose`The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: ${homelab`proxmox ${tool} unlock ${guest.vmid}`}, then roll back again`,
       )
     if (stopped)
-      steps.push(`The guest was stopped for the rollback. To start it: homelab proxmox ${tool} start ${guest.vmid}`)
+      steps.push(
+        prose`The guest was stopped for the rollback. To start it: ${homelab`proxmox ${tool} start ${guest.vmid}`}`,
+      )
     if (failed.hint !== undefined) steps.push(failed.hint)
     return {
       ...failed,
-      ...(steps.length > 0 && {hint: steps.join('. ')}),
+      ...(steps.length > 0 && {hint: sentences(...steps)}),
       details: {...failed.details, status: now.value.status, ...(lock !== undefined && {lock: String(lock)})},
     }
   }

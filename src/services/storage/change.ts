@@ -14,7 +14,6 @@ import {
 import {nodeNotFound} from '../../domain/node/node.js'
 import {releaseOf, storageTypeOf} from '../../domain/storage/types.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {objectionWarning, reasonOf, schemaObjections} from '../../repositories/parameter-errors.js'
 import {StorageRepository, type StorageParameters} from '../../repositories/storage/storages.js'
@@ -27,6 +26,7 @@ import {StorageService, type StorageReport} from './storages.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Passwords and keys, which are read only when the change is made. */
 export interface StorageSecrets {
@@ -284,7 +284,7 @@ function baseProblem(values: StorageValues, definitions: readonly StorageDefinit
   const [base] = String(values['base'] ?? '').split(':')
   if (base === undefined || base === '' || definitions.some(({storage}) => storage === base)) return ok(undefined)
   return fail('not-found', `storage "${base}" of --base not found`, {
-    hint: 'Add the iSCSI storage first: homelab proxmox storage add iscsi NAME',
+    hint: prose`Add the iSCSI storage first: ${homelab`proxmox storage add iscsi NAME`}`,
     details: {field: 'base', storage: base},
   })
 }
@@ -350,7 +350,7 @@ function alreadyExists({enabled, storage, type}: StorageDefinition): Failure {
     'already-exists',
     `storage "${storage}" already exists with other settings (type ${type}${enabled ? '' : ', disabled'})`,
     {
-      hint: `To show it: homelab proxmox storage show ${shellWord(storage)}. To change it: homelab proxmox storage set ${shellWord(storage)}`,
+      hint: prose`To show it: ${homelab`proxmox storage show ${storage}`}. To change it: ${homelab`proxmox storage set ${storage}`}`,
       details: {storage, type},
       isDefinite: true,
     },

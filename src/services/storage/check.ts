@@ -1,6 +1,5 @@
 import {err, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -13,6 +12,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
 import {allowsContent, isUnlisted} from '../../domain/storage/content.js'
 import {NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The requirements that a new volume has of a storage. */
 export interface SpaceNeed {
@@ -94,7 +94,7 @@ export class StorageCheck extends Service {
         if (found !== undefined) return ok(found)
         if (!isUnlisted(content, volume)) return err(unknownVolume(node, volume, volumes))
         return fail('refused', `cannot look up "${volume}": its content type is not enabled on storage "${storage}"`, {
-          hint: `See: homelab proxmox storage show ${shellWord(storage)}`,
+          hint: prose`See: ${homelab`proxmox storage show ${storage}`}`,
           details: {reason: 'storage-content', storage, content},
         })
       }),
@@ -129,14 +129,14 @@ export class StorageCheck extends Service {
 
         if (states.some((storageState) => storageState.storage === storage)) {
           return failAsync('refused', `storage "${storage}" is disabled`, {
-            hint: `To enable it: homelab proxmox storage enable ${shellWord(storage)}. ${hint}`,
+            hint: prose`To enable it: ${homelab`proxmox storage enable ${storage}`}. ${hint}`,
             details: {reason: 'storage-disabled', storage, node},
           })
         }
 
         const names = states.map((storageState) => storageState.storage)
         return failAsync('not-found', `storage "${storage}" not found on node ${node}, or not accessible`, {
-          hint: `${didYouMean(storage, names)}${hint}`,
+          hint: prose`${didYouMean(storage, names)}${hint}`,
           details: {reason: 'storage-unknown', storage, node},
         })
       })
@@ -150,7 +150,7 @@ function fits(
 ): Result<StorageState, Failure> {
   if (!state.active) {
     return fail('refused', `storage "${storage}" is not active on node ${node}`, {
-      hint: `Check the mount and its server. For the reason: homelab proxmox storage show ${shellWord(storage)}`,
+      hint: prose`Check the mount and its server. For the reason: ${homelab`proxmox storage show ${storage}`}`,
       details: {reason: 'storage-inactive', storage, node},
     })
   }
@@ -228,9 +228,9 @@ function alternatives(
 
 function unknownVolume(node: string, volume: string, volumes: readonly Volume[]): Failure {
   const names = volumes.map((entry) => entry.volume)
-  const list = `homelab proxmox storage content ${shellWord(storageOf(volume) ?? 'STORAGE')} --node ${node}`
+  const list = homelab`proxmox storage content ${storageOf(volume) ?? 'STORAGE'} --node ${node}`
   return failure('not-found', `volume "${volume}" not found on node ${node}`, {
-    hint: `${didYouMean(volume, names)}To list volumes: ${list}`,
+    hint: prose`${didYouMean(volume, names)}To list volumes: ${list}`,
     details: {reason: 'volume-unknown', volume, node},
   })
 }

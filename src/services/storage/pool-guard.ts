@@ -13,7 +13,7 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {isThick} from './check.js'
 import {importTargets} from '../../domain/device/disks.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** A volume that a task fills with data. */
 export interface WrittenVolume {
@@ -44,7 +44,7 @@ export function importWrites(
 }
 
 const RISK = 'If it fills up, all guests on it stop working'
-export const NO_SPACE_HINT = 'Free up space, or choose another storage. See: homelab proxmox storage list'
+export const NO_SPACE_HINT = prose`Free up space, or choose another storage. See: ${homelab`proxmox storage list`}`
 
 /**
  * Waits for one task that copies disks, and stops it before it fills a thin storage. Proxmox VE does not: the writes of
@@ -87,7 +87,7 @@ export class PoolGuard extends Service {
       if (failed !== undefined && failed.details?.['exitStatus'] === undefined) {
         if (this.writes.isStoppedByCaller === true || !this.#warnUnwatched()) return err(failed)
         // Waiting again would report OK for a task that fills the pool.
-        const hint = `The task is still running. To stop it: homelab proxmox task stop ${shellWord(upid)}`
+        const hint = prose`The task is still running. To stop it: ${homelab`proxmox task stop ${upid}`}`
         const details = {...failed.details, unwatched: true}
         return err(this.writes.neverStops === true ? failed : {...failed, hint, details})
       }

@@ -1,9 +1,11 @@
 import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import {listingWarning} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {GuestSettings} from '../../domain/guest-config/pending.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
@@ -38,7 +40,7 @@ interface StorageRemoval {
   /** The number of volumes that are kept, by content type. */
   readonly stays: Readonly<Record<string, number>>
   /** Why not all of its contents could be listed. */
-  readonly unseen: readonly string[]
+  readonly unseen: readonly Prose[]
   /** Guests and jobs that could not be read, and may use the storage. */
   readonly unknown: readonly string[]
 }
@@ -139,7 +141,7 @@ export class StorageRemovalService extends Service {
     definition: StorageDefinition,
     resources: ClusterResources,
     bounds: Bounds,
-  ): Promise<{readonly volumes: readonly Volume[]; readonly unseen: readonly string[]}> {
+  ): Promise<{readonly volumes: readonly Volume[]; readonly unseen: readonly Prose[]}> {
     if (!definition.enabled)
       return {volumes: [], unseen: [`storage "${definition.storage}" is disabled, so its contents cannot be listed`]}
     const places = listableStorages([definition], resources)
@@ -151,7 +153,7 @@ export class StorageRemovalService extends Service {
     const done = await this.storages.volumesAt(places, {}, bounds)
     return {
       volumes: done.flatMap((result) => (result.ok ? result.value : [])),
-      unseen: [...dead, ...done.flatMap((result) => (result.ok ? [] : [result.error.message]))],
+      unseen: [...dead, ...done.flatMap((result) => (result.ok ? [] : [listingWarning(result.error)]))],
     }
   }
 

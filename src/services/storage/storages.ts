@@ -1,7 +1,6 @@
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
@@ -15,6 +14,7 @@ import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 import {narrowestContent} from '../../domain/storage/content.js'
 import {asReported, NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 /** `partly`: available on some of its nodes. `unknown`: available on none, or its nodes are offline. */
 type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
@@ -152,7 +152,7 @@ export class StorageService extends Service {
         const places = listableStorages([definition], resources, filter.node)
         if (!definition.enabled)
           return failAsync('refused', `storage "${name}" is disabled`, {
-            hint: `To enable it: homelab proxmox storage enable ${shellWord(name)}`,
+            hint: prose`To enable it: ${homelab`proxmox storage enable ${name}`}`,
             details: {storage: name},
           })
         if (places.length === 0) return errAsync(noNodeToList(definition, resources, filter.node))
@@ -368,7 +368,7 @@ function noNodeToList(definition: StorageDefinition, {nodes}: ClusterResources, 
   if (node !== undefined && !members.includes(node)) return nodeNotFound(node, nodes)
   return node === undefined || storageNodes.includes(node)
     ? failure('node-offline', `cannot list storage "${storage}": ${node ?? storageNodes.join(', ')} is offline`, {
-        hint: 'To see which nodes are online: homelab proxmox cluster status',
+        hint: prose`To see which nodes are online: ${homelab`proxmox cluster status`}`,
         details: {storage, nodes: storageNodes},
       })
     : failure('refused', `storage "${storage}" is not available on node ${node}, only on ${storageNodes.join(', ')}`, {

@@ -1,6 +1,5 @@
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {withoutLongArguments} from '../../domain/text/failed-command.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {causeOf, type TaskCause} from '../../domain/task/cause.js'
 import {
@@ -13,6 +12,7 @@ import {
 } from '../../domain/task/log.js'
 import type {TaskReport, TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {classifyTaskExit} from '../../repositories/failure-from-request.js'
 import {classifyError, type ErrorClassification} from '../../repositories/failure-rules.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -51,13 +51,13 @@ export function taskFailure(
   const {details, kind} = inLog ?? exit
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
   const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? withoutLongArguments(said)
-  const summary = cause === undefined ? reason : `${asClause(cause)} (${reason})`
+  const summary = cause === undefined ? reason : `${asClause(String(cause))} (${reason})`
   // The exit status of a restore often has only a long command line and its exit code.
   const isVague = GENERIC_REASONS.has(exit.details.reason)
   const quoted = UNPACKING_TASKS.has(taskType) && isVague ? restoreErrorIn(log) : undefined
   const {hint} = quoted === undefined ? (inLog ?? exit) : classifyTaskExit(quoted)
   return failure(kind, `${what} failed: ${quoted ?? summary}`, {
-    hint: [hint, fullLogHint(upid)].filter(Boolean).join('. '),
+    hint: sentences(hint, fullLogHint(upid)),
     upid,
     taskLog: log.slice(-LOG_LINES_ON_FAILURE),
     details: {...details, exitStatus, durationSeconds},
@@ -65,8 +65,8 @@ export function taskFailure(
 }
 
 /** The sentence of a hint that names the command to read a task's log. */
-export function fullLogHint(upid: string): string {
-  return `For the full log: homelab proxmox task log ${shellWord(upid)}`
+export function fullLogHint(upid: string): Prose {
+  return prose`For the full log: ${homelab`proxmox task log ${upid}`}`
 }
 
 /** Adds the warnings in the log to the report. */
@@ -77,7 +77,7 @@ export function withWarnings(
   {onWarning}: Pick<WaitOptions, 'onWarning'>,
 ): TaskReport {
   const warnings = report.outcome === 'warnings' ? warningsIn(log) : []
-  for (const text of warnings) onWarning?.(`${what}: ${text}`, 'task-log')
+  for (const text of warnings) onWarning?.(`${what}: ${text}`)
   return warnings.length === 0 ? report : {...report, warnings}
 }
 

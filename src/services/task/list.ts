@@ -13,6 +13,7 @@ import {GuestService} from '../lookup/guests.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {Service} from '../service.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 export interface TaskQuery {
   /** All nodes if empty. */
@@ -140,7 +141,7 @@ function offlineNode(failed: Failure, node: string): Failure {
     ? {
         ...failed,
         message: `node ${node} is offline, so its tasks cannot be listed`,
-        hint: 'To list the nodes: homelab proxmox node list',
+        hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
       }
     : failed
 }

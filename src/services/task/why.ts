@@ -1,10 +1,10 @@
 import {ok, ResultAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {TaskCause} from '../../domain/task/cause.js'
 import {relevantLogLines, type LogLine} from '../../domain/task/log.js'
 import type {TaskSummary} from '../../domain/task/task.js'
+import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {causesOf, guestAt, type AffectedGuest} from './causes.js'
 import {Service} from '../service.js'
 import {TaskListService} from './list.js'
@@ -18,7 +18,7 @@ export interface TaskExplanation extends TaskSummary {
   /** Known causes, the most likely first. */
   readonly causes: readonly (TaskCause & {readonly line?: number})[]
   /** The command to run next. */
-  readonly next?: string
+  readonly next?: Prose
 }
 
 const LINES_OF_RUNNING = 5
@@ -39,7 +39,7 @@ export class TaskWhyService extends Service {
     return this.lists.list({nodes: [], guest, states: ['failed'], limit: 1}).andThen(({tasks: [task]}) =>
       task === undefined
         ? fail('not-found', `no failed task of ${guest} found`, {
-            hint: `To list all of its tasks: homelab proxmox task list --guest ${shellWord(guest)}`,
+            hint: prose`To list all of its tasks: ${homelab`proxmox task list --guest ${guest}`}`,
           })
         : ok(task.upid),
     )
@@ -74,7 +74,7 @@ function explanationOf(task: TaskSummary, log: readonly string[], guests: readon
             },
           ]
         : [],
-      next: `homelab proxmox task log ${shellWord(task.upid)} --follow`,
+      next: homelab`proxmox task log ${task.upid} --follow`,
     }
   }
 
@@ -85,10 +85,10 @@ function explanationOf(task: TaskSummary, log: readonly string[], guests: readon
     ...known,
     lines,
     causes,
-    ...(task.state !== 'ok' && {next: next ?? `homelab proxmox task log ${shellWord(task.upid)}`}),
+    ...(task.state !== 'ok' && {next: next ?? homelab`proxmox task log ${task.upid}`}),
   }
 }
 
-function runningOn({node}: TaskSummary): string {
-  return `homelab proxmox task list --running --node ${node}`
+function runningOn({node}: TaskSummary): Advice {
+  return homelab`proxmox task list --running --node ${node}`
 }

@@ -31,6 +31,7 @@ import {staticAddresses} from '../../domain/guest-config/cloud-init.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {checkNotNameless, namelessWarnings} from '../../domain/guest/nameless.js'
 import {GIB} from '../../domain/units.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {TakenCheck} from '../create/taken.js'
 import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
 import {nativeOptions} from '../create/native.js'
@@ -68,7 +69,7 @@ export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 
   readonly storage: string
   readonly steps: readonly string[]
   readonly parameters: GuestOptions
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** A planned template, and the nodes that can use its disks. */
@@ -208,7 +209,7 @@ export class TemplateBuildService extends Service {
       const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
       if (lack !== undefined) {
         return fail('refused', `${image.title} cannot run on ${vm.node}: ${lack}`, {
-          hint: 'Choose another node with --node, or an older release from: homelab proxmox template catalog',
+          hint: prose`Choose another node with --node, or an older release from: ${homelab`proxmox template catalog`}`,
           details: {node: vm.node, cpu: image.cpu},
         })
       }
@@ -255,7 +256,7 @@ function checkNoActiveBuild(
   const active = builds.find(({isAbandoned, vm}) => !isAbandoned && isTarget(vm.node))?.vm
   if (active === undefined) return ok()
   return fail('already-exists', `another command is building ${guestLabel(active)} on ${active.node}`, {
-    hint: `Wait for it. If it no longer runs: homelab proxmox vm delete ${active.vmid} --force`,
+    hint: prose`Wait for it. If it no longer runs: ${homelab`proxmox vm delete ${active.vmid} --force`}`,
     details: {vmid: active.vmid, node: active.node},
   })
 }

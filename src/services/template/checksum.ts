@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {checksumIn} from '../../domain/file/checksum-file.js'
 import {SimulatorRepository} from '../../repositories/shell/simulator.js'
 import {Service} from '../service.js'
 import type {Checksum} from '../../domain/file/image.js'
 import type {Failure} from '../../domain/failure.js'
 import {type CloudImage, officialImages} from '../../domain/template/image-catalog.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /** Reads the checksums that publishers provide with their images. Each list is downloaded only once. */
 export class PublishedChecksums extends Service {
@@ -22,8 +22,8 @@ export class PublishedChecksums extends Service {
     this.#lists.set(list, fetched)
     const text = await fetched
     if (text.isErr()) {
-      const hint = `To set the checksum yourself: homelab proxmox template build ${shellWord(name)} --checksum sha256:…`
-      return err({...text.error, hint: [text.error.hint, hint].filter(Boolean).join('. ')})
+      const hint = prose`To set the checksum yourself: ${homelab`proxmox template build ${name} --checksum sha256:HASH`}`
+      return err({...text.error, hint: sentences(text.error.hint, hint)})
     }
 
     const file = new URL(url).pathname.split('/').at(-1) ?? ''

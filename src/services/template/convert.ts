@@ -12,6 +12,7 @@ import {findLostTask, knownTasks, startTask} from '../operation/repeat.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import type {SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 const POLL_MS = 500
 
@@ -104,21 +105,21 @@ function obstacleOf(
   const snapshots = set.snapshots.map(({name}) => name)
   if (config['lock'] !== undefined) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
-      hint: 'To see running tasks: homelab proxmox task list',
+      hint: prose`To see running tasks: ${homelab`proxmox task list`}`,
       details: {...details, reason: 'guest-locked', lock: String(config['lock'])},
     })
   }
 
   if (status !== 'stopped') {
     return failure('conflict', `${label} is ${status}: only stopped guests can be converted`, {
-      hint: `Shut it down first: homelab proxmox ${tool} shutdown ${guest.vmid}`,
+      hint: prose`Shut it down first: ${homelab`proxmox ${tool} shutdown ${guest.vmid}`}`,
       details: {...details, reason: 'is-running', status},
     })
   }
 
   if (snapshots.length > 0) {
     return failure('conflict', `${label} has snapshots, which a template cannot have: ${snapshots.join(', ')}`, {
-      hint: `Delete them first, or convert a full clone instead: homelab proxmox ${tool} clone ${guest.vmid} NAME`,
+      hint: prose`Delete them first, or convert a full clone instead: ${homelab`proxmox ${tool} clone ${guest.vmid} NAME`}`,
       details: {...details, reason: 'has-snapshots', snapshots},
     })
   }

@@ -34,6 +34,7 @@ import {previewOf} from '../create/report.js'
 import {firstBootOf, shutDownTemplate, type TemplateBoot} from './boot.js'
 import {removeAbandonedBuilds, type Builder} from './unfinished-builds.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -98,7 +99,7 @@ export interface MadeTemplate {
   /** The task that created the VM. */
   readonly task: TaskReport
   readonly steps: readonly FinishStep[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** Builds templates from images: download, VM, first boot, conversion. If a step fails, everything is removed again. */
@@ -193,7 +194,7 @@ export class TemplateMaker extends Service {
       const removed = await removeAbandonedBuilds(pve, {builder, conflicts: isRival, name}, options)
       if (removed.isErr()) options.onWarning?.(removed.error.message)
       const claimed = await pve.service(NameClaim).settle(fresh, options, {conflicts})
-      if (claimed.isErr()) return err({...claimed.error, hint: 'See: homelab proxmox template list'})
+      if (claimed.isErr()) return err({...claimed.error, hint: prose`See: ${homelab`proxmox template list`}`})
 
       const builtAt = new Date(clock.now()).toISOString()
       const last: Partial<Finish> = {
@@ -227,14 +228,14 @@ export class TemplateMaker extends Service {
   }
 
   /** Deletes the images that were downloaded for these templates. Returns a warning for each one that is left. */
-  async deleteImages(options: WaitOptions): Promise<string[]> {
+  async deleteImages(options: WaitOptions): Promise<Prose[]> {
     const {files, storages} = this
-    const warnings: string[] = []
+    const warnings: Prose[] = []
     for (const {node, source} of this.#downloaded.splice(0)) {
       if (source.kind !== 'image') continue
       if (options.signal?.aborted === true) {
         warnings.push(
-          `${source.volume} may remain on ${node}, where the next build uses it. See: homelab proxmox image list`,
+          prose`${source.volume} may remain on ${node}, where the next build uses it. See: ${homelab`proxmox image list`}`,
         )
         continue
       }

@@ -6,8 +6,8 @@ import {parseImage} from '../../domain/file/image.js'
 import {guestLabel} from '../../domain/guest.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Visibility} from '../access/visibility.js'
 import {planGuests, type GuestCreatePlan} from '../create/create.js'
@@ -46,7 +46,7 @@ export function confirmMissing(
     if (namesakes.length > (await unfinishedBuilds(pve, name, builder, guests)).length) return err(notFound)
     const unsure = (reason: string): Failure => ({
       ...notFound,
-      hint: `${reason}. To build it anyway: homelab proxmox template build ${shellWord(name)}`,
+      hint: prose`${reason}. To build it anyway: ${homelab`proxmox template build ${name}`}`,
     })
     const offline = namelessHint(guests, 'qemu')
     if (offline !== undefined) return err(unsure(`It may be on an offline node. ${offline}`))

@@ -32,7 +32,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import {TemplateReplacement, type PreviousTemplate} from './replace.js'
 import {Service} from '../service.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -164,7 +164,7 @@ export class TemplateRefreshService extends Service {
     const old = {guest, provenance, notes: String(config['description'] ?? '')}
     const replaced = await this.replacement.replace(old, made.value, keepOld, options)
     return replaced.map(({warnings: kept, ...previous}) => {
-      for (const text of kept) options.onWarning?.(`${guest.name} on ${guest.node}: ${text}`)
+      for (const text of kept) options.onWarning?.(prose`${guest.name} on ${guest.node}: ${text}`)
       const {builtAt, image, node, steps, task, vmid, warnings = []} = made.value
       const all = [...checksumWarnings(judged.image), ...warnings, ...kept]
       return {
@@ -223,7 +223,7 @@ export class TemplateRefreshService extends Service {
     if (reason === undefined) return ok(judged)
     if (config['lock'] !== undefined) {
       return fail('locked', `${guestLabel(guest)} is locked (${String(config['lock'])})`, {
-        hint: 'To see running tasks: homelab proxmox task list',
+        hint: prose`To see running tasks: ${homelab`proxmox task list`}`,
         details: {vmid: guest.vmid, node: guest.node},
       })
     }
@@ -233,7 +233,7 @@ export class TemplateRefreshService extends Service {
         'refused',
         `${guestLabel(guest)} cannot be rebuilt: it was built with --user-data, which is not stored`,
         {
-          hint: `Build a new template: homelab proxmox template build ${shellWord(provenance.image)} --name NAME --user-data FILE`,
+          hint: prose`Build a new template: ${homelab`proxmox template build ${provenance.image} --name NAME --user-data FILE`}`,
           details: {reason: 'has-user-data', vmid: guest.vmid, node: guest.node},
         },
       )
@@ -257,7 +257,7 @@ function choose(guests: readonly Guest[], names: readonly string[]): Result<Gues
     const called = findGuestsByName(templates, name)
     if (called.length === 0) {
       return fail('not-found', `VM template "${name}" not found`, {
-        hint: namelessHint(guests, 'qemu') ?? 'See: homelab proxmox template list',
+        hint: namelessHint(guests, 'qemu') ?? prose`See: ${homelab`proxmox template list`}`,
         details: {template: name},
       })
     }
@@ -282,7 +282,7 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
         ? `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
         : 'a newer template has replaced it'
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
-    hint: 'Build a new template: homelab proxmox template build IMAGE --name NAME',
+    hint: prose`Build a new template: ${homelab`proxmox template build IMAGE --name NAME`}`,
     details: {reason: NOT_OURS, vmid, node: guest.node},
   })
 }
@@ -315,7 +315,7 @@ function hardwareLike(config: Config): Partial<VmHardware> {
   }
 }
 
-function factsOf({guest, image, checksum, provenance, reason}: Judged, warnings: readonly string[]): TemplateFacts {
+function factsOf({guest, image, checksum, provenance, reason}: Judged, warnings: readonly Prose[]): TemplateFacts {
   const {builtAt} = provenance
   return {
     vmid: guest.vmid,

@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {withProvenance, type Provenance} from '../../domain/template/provenance.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {ConfigRepository, type SettingValues} from '../../repositories/guest/config.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {DeleteService} from '../guest/delete.js'
@@ -44,7 +45,7 @@ export class TemplateReplacement extends Service {
     made: MadeTemplate,
     keepOld: boolean,
     waitOptions: WaitOptions,
-  ): Promise<Result<PreviousTemplate & {readonly warnings: readonly string[]}, Failure>> {
+  ): Promise<Result<PreviousTemplate & {readonly warnings: readonly Prose[]}, Failure>> {
     const {guest, notes, provenance} = old
     const {name} = guest
     const listed = await this.cluster.current({})
@@ -107,7 +108,7 @@ export class TemplateReplacement extends Service {
     const details = {...cause.details, cause: cause.kind, vmid: old.vmid, newVmid: vmid, node}
     const isOpen = ['interrupted', 'terminated', 'timeout', 'outcome-unknown'].includes(cause.kind)
     const left = `the new template, VM ${vmid} on ${node} exists next to the old one, VM ${old.vmid}`
-    const hint = `To compare them: homelab proxmox template list; to remove one: homelab proxmox vm delete ${vmid} --yes`
+    const hint = prose`To compare them: ${homelab`proxmox template list`}; to remove one: ${homelab`proxmox vm delete ${vmid} --yes`}`
     if (isOpen) return {...cause, message: `${left}: ${cause.message}`, hint, details}
     const what = `removal of VM ${vmid}`
     const sent = await guests.delete({vmid, node, type: 'qemu'})

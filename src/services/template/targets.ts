@@ -1,5 +1,4 @@
 import {err, ok, Result} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
 import {checkNewNames} from '../../domain/create/names.js'
@@ -7,6 +6,7 @@ import {storageOrDefault} from '../../domain/storage/choose.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {checkNode} from '../lookup/node.js'
 import {importStorage} from '../create/image.js'
 
@@ -95,14 +95,17 @@ export function nameTaken(
     'already-exists',
     `the template "${name}" already exists: ${taken.map((guest) => `VM ${guest.vmid} on ${guest.node}`).join(', ')}`,
     {
-      hint: [
-        `To rebuild it: homelab proxmox template refresh ${shellWord(name)}`,
-        ...(free.length > 0
-          ? [`to build it only on the other nodes: --nodes ${free.map(({node}) => node).join(',')}`]
-          : []),
-        ...(spots === undefined ? ['for another node: --nodes NODE'] : []),
-        'to use another name: --name NAME',
-      ].join('; '),
+      hint: joinProse(
+        [
+          prose`To rebuild it: ${homelab`proxmox template refresh ${name}`}`,
+          ...(free.length > 0
+            ? [`to build it only on the other nodes: --nodes ${free.map(({node}) => node).join(',')}`]
+            : []),
+          ...(spots === undefined ? ['for another node: --nodes NODE'] : []),
+          'to use another name: --name NAME',
+        ],
+        '; ',
+      ),
       details: {name, templates: taken.map(({node, vmid}) => ({vmid, node}))},
     },
   )

@@ -1,6 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 
 import type {BackupDamage, FaultKind, FaultSpec, Moment} from './fault.js'
 
@@ -114,7 +115,7 @@ export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultS
   const missing = needs.find((option) => options[option] === undefined)
   if (missing !== undefined)
     return fail('usage', `${kind} needs ${flagOf(missing)}`, {
-      hint: 'See what each takes: homelab simulator fault add --help',
+      hint: prose`See what each takes: ${homelab`simulator fault add --help`}`,
     })
   const wrong = given.find(([option]) => ![...needs, ...takes].includes(option))
   if (wrong) {

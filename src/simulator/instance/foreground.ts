@@ -2,6 +2,7 @@ import {pid} from 'node:process'
 import {ResultAsync} from 'neverthrow'
 
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {homelab} from '../../domain/text/advice.js'
 import {type InstanceRequest, prepareInstance} from './instance.js'
 import {type Serving, serveInstance} from './serve-instance.js'
 
@@ -13,7 +14,7 @@ export function serveHere(stateDir: string, name: string, request: InstanceReque
   return prepareInstance(stateDir, name, request).andThen((prepared): ResultAsync<Serving, Failure> => {
     if (prepared.kind === 'running') {
       return failAsync('conflict', `the simulator ${name} is already running`, {
-        hint: `homelab simulator stop --name ${name}`,
+        hint: homelab`simulator stop --name ${name}`,
       })
     }
 

@@ -8,6 +8,7 @@ import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {defaultRelease, findFixture} from '../fixtures/load.js'
 import {askControl, type ControlRequest, type ControlSuccess} from './control.js'
 import {InstanceFiles, type InstanceOptions, type InstanceRecord} from './instance-files.js'
@@ -21,10 +22,6 @@ const STOP_MS = 10_000
 const POLL_MS = 20
 /** Responses to many clients create much garbage. A smaller young generation keeps memory usage low. */
 const FRUGAL = ['--max-semi-space-size=4']
-/** Hints for refused commands. */
-const HINTS: Readonly<Partial<Record<ControlRequest['action'], string>>> = {
-  'fault-clear': 'See the faults: homelab simulator fault list',
-}
 
 /** Options of a simulator to start. Omitted ones keep the values of the last run, or their defaults. */
 export type InstanceRequest = {readonly [K in keyof InstanceOptions]?: InstanceOptions[K] | undefined}
@@ -85,14 +82,14 @@ export function prepareInstance(
     const resume = record !== undefined && files.hasState && (state === 'crashed' || request.fixture === undefined)
     if (resume && isAsked(request.offline))
       return failAsync('conflict', `the simulator ${name} resumes from its saved state`, {
-        hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
+        hint: prose`Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
       })
     const {fixture, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
     const pveVersion = request.pveVersion ?? (resume ? record.pveVersion : defaultRelease(fixture))
     const options = {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)}
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
       return failAsync('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {
-        hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
+        hint: prose`to start with a fresh cluster: ${homelab`simulator stop --name ${name} --purge`}`,
       })
     }
 
@@ -108,12 +105,12 @@ function otherThan(
   {fixture, offline, pveVersion, speed}: InstanceRequest,
 ): Failure | undefined {
   const {name} = record
-  const refusal = (what: string, hint: string): Failure =>
+  const refusal = (what: string, hint: Prose): Failure =>
     failure('conflict', `the simulator ${name} is already running, ${what}`, {hint})
   if (fixture !== undefined && fixture !== record.fixture)
-    return refusal(`with fixture ${record.fixture}`, `homelab simulator reset --name ${name} --fixture ${fixture}`)
-  const again = (flag: string): string =>
-    `To change that: homelab simulator stop --name ${name}, and start it again with ${flag}`
+    return refusal(`with fixture ${record.fixture}`, homelab`simulator reset --name ${name} --fixture ${fixture}`)
+  const again = (flag: string): Prose =>
+    prose`To change that: ${homelab`simulator stop --name ${name}`}, and start it again with ${flag}`
   if (pveVersion !== undefined && pveVersion !== record.pveVersion)
     return refusal(`as Proxmox VE ${record.pveVersion}`, again(`--pve-version ${pveVersion}`))
   if (speed !== undefined && speed !== record.speed)
@@ -122,8 +119,8 @@ function otherThan(
 }
 
 const isAsked = (nodes: readonly string[] | undefined): nodes is readonly string[] => (nodes ?? []).length > 0
-const offlineCommand = (name: string, [node = 'NODE']: readonly string[]): string =>
-  `homelab simulator fault add node-offline --name ${name} --node ${node}`
+const offlineCommand = (name: string, [node = 'NODE']: readonly string[]): Advice =>
+  homelab`simulator fault add node-offline --name ${name} --node ${node}`
 
 /** Returns whether a simulator is running, and its address. Never fails. */
 export function instanceStatus(stateDir: string, name: string): ResultAsync<InstanceStatus, Failure> {
@@ -198,7 +195,7 @@ export function faultsOfInstance(
 function askInstance(stateDir: string, name: string, command: ControlRequest): ResultAsync<ControlSuccess, Failure> {
   const record = new InstanceFiles(stateDir, name).read()
   const notRunning = failure('not-found', `no simulator ${name} is running`, {
-    hint: `homelab simulator start --name ${name}`,
+    hint: homelab`simulator start --name ${name}`,
   })
   if (record?.pid === undefined) return errAsync(notRunning)
   return ResultAsync.fromSafePromise(askControl(record.control, command)).andThen(
@@ -206,12 +203,8 @@ function askInstance(stateDir: string, name: string, command: ControlRequest): R
       if (reply === 'refused') return errAsync(notRunning)
       if (reply === 'silent') return failAsync('timeout', `the simulator ${name} does not answer`)
       if (reply.ok) return okAsync(reply)
-      const hint = HINTS[command.action]
-      return failAsync(
-        reply.kind ?? 'unexpected',
-        reply.message,
-        hint === undefined ? {} : {hint: `${hint} --name ${name}`},
-      )
+      const hint = prose`See the faults: ${homelab`simulator fault list --name ${name}`}`
+      return failAsync(reply.kind ?? 'unexpected', reply.message, command.action === 'fault-clear' ? {hint} : {})
     },
   )
 }

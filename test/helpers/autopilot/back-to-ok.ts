@@ -102,14 +102,14 @@ export function backToOk(kind: ProblemKind, title: string, getSite: () => Site, 
 function expectReported(kind: ProblemKind, status: ServiceStatus): {isProblem: boolean; steps: string[]} {
   if (!FINDING_CODES.some((code) => code === kind)) {
     expect(status.state, JSON.stringify(status)).not.to.equal('ok')
-    return {isProblem: true, steps: [status.problem ?? '']}
+    return {isProblem: true, steps: [String(status.problem ?? '')]}
   }
 
   const findings = (status.findings ?? []).filter((finding) => finding.kind === kind)
   expect(findings, `${kind} in ${JSON.stringify(status)}`).not.to.have.length(0)
   return {
     isProblem: findings.some(({severity}) => severity === 'problem'),
-    steps: findings.flatMap(({nextSteps}) => nextSteps),
+    steps: findings.flatMap(({nextSteps}) => nextSteps.map(String)),
   }
 }
 

@@ -28,6 +28,7 @@ import {memoryDatabase} from './memory-database.js'
 import {dice} from '../placement/random-clusters.js'
 import {StubAutopilot} from './stub-autopilot.js'
 import {memoryDrivers, MemorySource, MemoryStorage} from './memory-drivers.js'
+import {homelab} from '../../../src/domain/text/advice.js'
 
 export const MINUTE_MS = 60_000
 export const HOUR_MS = 60 * MINUTE_MS
@@ -40,7 +41,7 @@ export function serviceNamed(name: string, settings: Partial<ServiceSettings> = 
 }
 
 export function backupFailed(name: string, body: string): ProblemAlert {
-  return {event: 'backup_failed', name, body, nextStep: nextStep('To see more', 'autopilot', 'status', name)}
+  return {event: 'backup_failed', name, body, nextStep: nextStep('To see more', homelab`autopilot status ${name}`)}
 }
 
 type Send = (channel: string, message: Message) => Promise<Result<void, Failure>>

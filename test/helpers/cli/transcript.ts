@@ -314,6 +314,8 @@ const FOR_PEOPLE = new Set(['message', 'hint', 'taskLog', 'reason', 'reasons', '
 
 /** Masks human-readable text, but keeps whether it is present and the suggested command. */
 function forScripts(key: string, value: unknown): unknown {
+  // These repeat the commands of other fields.
+  if (key === 'suggestions') return undefined
   if (!FOR_PEOPLE.has(key)) return value
   return Array.isArray(value) ? value.length : (/homelab .*/.exec(String(value))?.[0] ?? '…')
 }

@@ -78,7 +78,7 @@ describe('a read-only login', () => {
     expect(unknown.stderr).to.include('the privileges for "proxmox api get" are not known')
     const vague = await run('auth', 'role', 'vm config set')
     expect(vague.exitCode).to.equal(2)
-    expect(vague.stderr).to.match(/homelab auth role "proxmox vm config set \w+="/)
+    expect(vague.stderr).to.match(/homelab auth role 'proxmox vm config set \w+='/)
     expect((await run('auth', 'role', 'vm strat')).exitCode).to.equal(2)
   })
 })

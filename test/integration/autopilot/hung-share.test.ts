@@ -185,7 +185,7 @@ describe('a node whose backup share hangs', function () {
       const {exitCode, stderr} = await run(`proxmox ${line} -o table`)
       expect(exitCode, `${line}: ${stderr}`).to.equal(expected)
       expect(stderr, line)
-        .to.match(/skipped storage nas.*homelab proxmox .* nas/)
+        .to.match(/skipped storage nas.*homelab proxmox .* nas/s)
         .and.not.include('no backups found')
     }
 

@@ -232,7 +232,7 @@ describe('backup audit', () => {
     },
     'backup=0 on the only disk': {
       code: 'no-disks',
-      fix: 'vm set db scsi0=',
+      fix: 'vm disk set db scsi0 --backup',
       cause: () => send('PUT', `${DB}/config`, {scsi0: 'local-lvm:vm-100-disk-0,backup=0,discard=on'}),
     },
     'a backup without disks': {
@@ -246,12 +246,12 @@ describe('backup audit', () => {
     },
     'backup=0 on a data disk': {
       code: 'disk-excluded',
-      fix: 'vm set db scsi1=',
+      fix: 'vm disk set db scsi1 --backup',
       cause: () => send('PUT', `${DB}/config`, {scsi1: 'local-lvm:1,backup=0'}),
     },
     'a mount point of a stopped container': {
       code: 'disk-excluded',
-      fix: 'lxc set dns mp0=',
+      fix: 'lxc disk set dns mp0 --backup',
       async cause() {
         await send('POST', `${DNS}/status/stop`)
         await send('PUT', `${DNS}/config`, {mp0: 'local-lvm:1,mp=/data'})
@@ -259,7 +259,7 @@ describe('backup audit', () => {
     },
     'a mount point of a running container': {
       code: 'disk-excluded',
-      fix: 'lxc set dns mp0=',
+      fix: 'lxc disk set dns mp0 --backup',
       cause: () => send('PUT', `${DNS}/config`, {mp0: 'local-lvm:1,mp=/data'}),
       followAdvice: () => send('POST', `${DNS}/status/reboot`),
     },
@@ -331,7 +331,7 @@ describe('backup audit', () => {
       await load(setup)
       await cause?.()
       const {findings} = await audit(flags)
-      const command = findings.find((finding) => finding.code === code)?.fix ?? ''
+      const command = String(findings.find((finding) => finding.code === code)?.fix)
       expect(command, JSON.stringify(findings)).to.contain(`homelab proxmox ${fix}`)
 
       for (const step of command.split(' && ')) {
@@ -368,7 +368,7 @@ describe('backup audit', () => {
     expect(statesOf(report)).to.deep.equal(['problem', 'ok', 'ok'])
     // All five backups of db, and the newest of each other guest.
     expect(cluster.requests.filter(({path}) => path.includes('extractconfig'))).to.have.length(7)
-    const [, rule = ''] = report.findings[0]!.advice!.split("'")
+    const [, rule = ''] = String(report.findings[0]!.advice).split("'")
     expect(await audit(['--ignore', rule])).to.deep.include({exitCode: 0, findings: []})
   })
 

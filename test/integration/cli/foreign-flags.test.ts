@@ -5,16 +5,16 @@ import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 
 const JQ = 'use --jq EXPR to format the output; --json shows the available fields'
-const METHOD = 'the method is part of the command: homelab proxmox api get|post|put|delete PATH'
+const METHOD = 'the method is part of the command (get, post, put or delete): homelab proxmox api get PATH'
 
 /** Command lines in the style of gh and kubectl, and the start of their hint. */
 const HINTS: Readonly<Record<string, string>> = {
   'vm list --watch': 'to refresh every 2 seconds: watch -n 2 homelab proxmox vm list, or for a live view: homelab top',
   'vm show db -w -c home': 'to refresh every 2 seconds: watch -n 2 homelab proxmox vm show db -c home',
-  'backup list -w -l name~^d': String.raw`to refresh every 2 seconds: watch -n 2 'homelab proxmox backup list -l '\''name~^d'\'''`,
+  'backup list -w -l name~^d': "to refresh every 2 seconds: watch -x -n 2 homelab proxmox backup list -l 'name~^d'",
   'node syslog pve1 -f': 'to refresh every 2 seconds: watch -n 2 homelab proxmox node syslog pve1',
   'task log UPID --watch': 'did you mean --follow?',
-  'top --watch': 'omit --watch; homelab top refreshes automatically',
+  'top --watch': 'omit --watch; top refreshes automatically',
   'vm list --watch --password=secret': 'see homelab proxmox vm list --help',
   'vm reboot db --watch': 'see homelab proxmox vm reboot --help',
   'template list -A': 'omit -A; the list already includes all nodes',

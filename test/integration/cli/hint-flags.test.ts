@@ -1,8 +1,6 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {withOwnFlags} from '../../../src/autopilot/platforms/proxmox/hints.js'
-import {failure} from '../../../src/domain/failure.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 
 const FLAG = /(?<![\w-])--[a-z][a-z\d-]*/g
@@ -62,21 +60,9 @@ describe('flags in hints', () => {
     ]
     const wrong = owners.flatMap(([folder, commandOf]) =>
       linesIn(folder)
-        .filter(({line}) => /\bhint: /.test(line) && !line.includes('homelab '))
+        .filter(({line}) => /\bhint: /.test(line) && !/homelab[ `]/.test(line))
         .flatMap(({file, line}) => unknownFlags(commandOf(file), line).map((flag) => `${file}: ${flag}`)),
     )
-    expect(wrong).to.deep.equal([])
-  })
-
-  it('the autopilot passes on no hint with a flag that only the restore of the client has', () => {
-    const hints = ['src/services/backup', 'src/domain/backup']
-      .flatMap((folder) => linesIn(folder))
-      .flatMap(({line}) => /\bhint: ['`](.*)['`]/.exec(line)?.[1] ?? [])
-    expect(hints.join()).to.contain('--storage')
-    const wrong = hints.flatMap((hint) => {
-      const passed = withOwnFlags(failure('refused', '', {hint})).hint ?? ''
-      return unknownFlags('autopilot restore', passed.replaceAll(/\b(?:homelab|pct|qm) .*/g, ''))
-    })
     expect(wrong).to.deep.equal([])
   })
 })

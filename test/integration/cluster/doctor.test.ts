@@ -181,7 +181,7 @@ describe('doctor', () => {
       'warning clocks: clocks',
     ])
     const [, roles = '', users = '', tokens = ''] = /--roles (\S+) --users (\S+) --tokens ([^\s']+)/.exec(
-      findings[0]?.fix ?? '',
+      String(findings[0]?.fix),
     )!
     const granted = [`roles=${roles}`, `users=${users}`, `tokens=${tokens}`, 'path=/'].flatMap((pair) => ['-d', pair])
     await run(['proxmox', 'api', 'put', '/access/acl', ...granted], ROOT)

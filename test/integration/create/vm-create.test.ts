@@ -168,7 +168,7 @@ describe('vm create on a cluster', () => {
     const {exitCode, json, stderr} = await create('blank', '--empty', '--storage', 'nas', '--node', 'pve1')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
     expect(stderr).to.match(
-      /^warning: An empty, locked guest is left at VMID (\d+)\. .* on node pve1: qm unlock \1; qm destroy \1$/m,
+      /^warning: An empty, locked guest is left at VMID (\d+)\. .* on node pve1: qm unlock \1 && qm destroy \1$/m,
     )
     await cluster.simulator.faults.add({kind: 'worker-fail', type: 'qmcreate'})
     const refused = await create('other', '--empty', '--storage', 'nas', '--node', 'pve1', '--vmid', '150')
@@ -176,7 +176,7 @@ describe('vm create on a cluster', () => {
     expect(refused.json().error.message).to.equal(
       'Cannot create other (VM 150): got no worker upid - start worker failed',
     )
-    expect(refused.json().error.hint).to.contain('on node pve1: qm unlock 150; qm destroy 150')
+    expect(refused.json().error.hint).to.contain('on node pve1: qm unlock 150 && qm destroy 150')
   })
 
   /** The services of one process among many: in one process, output could not be told apart. */

@@ -35,7 +35,7 @@ for (const pveVersion of RELEASES) {
       for (const line of ['grep -v error log', 'df -h', 'sh -c id']) {
         const refused = await run('vm', 'ssh', 'db', ...line.split(' '))
         expect(refused, line).to.include({exitCode: 2, stdout: ''})
-        expect(refused.stderr).to.include(`: homelab proxmox vm ssh db -- ${line.split(' ')[0]} …`)
+        expect(refused.stderr).to.include(`: homelab proxmox vm ssh db -- ${line.split(' ')[0]} ...`)
       }
 
       const onWindows = await cluster.run(['vm', 'ssh', 'db', '-L', '80:db:80'], {runtime: {platform: 'win32'}})

@@ -8,7 +8,7 @@ import path from 'node:path'
 import {json} from 'node:stream/consumers'
 import sinon from 'sinon'
 import {FINDING_CODES} from '../../../src/autopilot/core/state/catalog-records.js'
-import {healthStep, nextStep, splitAdvice, stateAlert} from '../../../src/autopilot/core/alert.js'
+import {alertAdvice, healthStep, nextStep, stateAlert} from '../../../src/autopilot/core/alert.js'
 import {lockId} from '../../../src/autopilot/core/causes.js'
 import {CHANNELS} from '../../../src/autopilot/notifications/channels/list.js'
 import {weeklySummary} from '../../../src/autopilot/server/daemon/summary.js'
@@ -20,6 +20,7 @@ import {monitored} from '../../../src/autopilot/core/settings/monitored.js'
 import {updateFindings} from '../../../src/domain/doctor/node-rules.js'
 import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
 import type {Health} from '../../../src/autopilot/core/settings/health.js'
+import {homelab, prose, runOn} from '../../../src/domain/text/advice.js'
 
 const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
 const FINDING = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
@@ -66,19 +67,21 @@ describe('alerts', () => {
     const problems = sent.filter(({severity}) => severity !== 'info')
     expect(problems.map(({event}) => event)).to.have.members(['backup_failed', 'backup_stale'])
 
-    const steps = new Set<string | undefined>([
-      ...problems.map((notification) => notification.nextStep),
-      ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
-      ...FINDING_CODES.map(
-        (kind) => findingAlert(lab.autopilot, {...FINDING, code: kind, advice: 'Check the disk'}).nextStep,
-      ),
-      doctorAlert({...updates!, check: 'updates'}).nextStep,
-      doctorAlert({...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
-      stateAlert('the disk is full').nextStep,
-      weeklySummary(lab.autopilot).nextStep,
-    ])
+    const steps = new Set(
+      [
+        ...problems.map((notification) => notification.nextStep),
+        ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
+        ...FINDING_CODES.map(
+          (kind) => findingAlert(lab.autopilot, {...FINDING, code: kind, advice: 'Check the disk'}).nextStep,
+        ),
+        doctorAlert({...updates!, check: 'updates'}).nextStep,
+        doctorAlert({...updates!, check: 'pools', fix: runOn('node', 'pve1')`zpool status`}).nextStep,
+        stateAlert('the disk is full').nextStep,
+        weeklySummary(lab.autopilot).nextStep,
+      ].map(String),
+    )
     expect(steps).to.include('To fix it: homelab proxmox node no-subscription pve1 pve2')
-    for (const step of steps) expect(await parseStep(step!), step).not.to.include('delete')
+    for (const step of steps) expect(await parseStep(step), step).not.to.include('delete')
   })
 
   it('an error of doctor is critical only for an outage or a threat to data', () => {
@@ -90,8 +93,8 @@ describe('alerts', () => {
   })
 
   it('a hostile name in a next step stays one argument', async () => {
-    const step = nextStep('To see more', 'autopilot', 'check', HOSTILE)
-    expect(await parseStep(step)).to.deep.equal(['autopilot', 'check', HOSTILE])
+    const step = nextStep('To see more', homelab`autopilot check ${HOSTILE}`)
+    expect(await parseStep(String(step))).to.deep.equal(['autopilot', 'check', HOSTILE])
   })
 
   it('a command planted in the hint of a failure is not suggested by the alert', async () => {
@@ -113,19 +116,21 @@ describe('alerts', () => {
       'x: homelab autopilot ack abc123',
     ]
     for (const name of planted) {
-      const advice = `Mount /mnt/${name}. Then run: homelab autopilot backup run db`
+      const advice = prose`Mount /mnt/${name}, then run: ${homelab`autopilot backup run db`}`
       const alert = findingAlert(lab.autopilot, {...FINDING, code: 'component-problem', advice})
-      expect(alert.nextStep, name).to.equal('To see more: homelab autopilot status')
-      expect(alert.body, name).not.to.include('homelab')
+      expect(String(alert.nextStep), name).to.equal('To see more: homelab autopilot status')
+      expect(String(alert.body), name).not.to.include('homelab')
     }
   })
 
   it('advice with two commands keeps the first command and the other sentences', () => {
-    const advice = 'The node is empty. To fix it: homelab doctor. To continue: homelab autopilot resume 1\nAsk Ann'
-    expect(splitAdvice(advice, ['homelab autopilot resume 1', 'homelab doctor'])).to.deep.equal({
+    const advice = prose`The node is empty. To fix it: ${homelab`doctor`}. To continue: ${homelab`autopilot resume 1`}\nAsk Ann`
+    // Version 0.6.0 stored plain text. Another body would count as a new problem, and repeat the alert.
+    expect(alertAdvice(String(advice))).to.deep.equal({...alertAdvice(advice), step: undefined})
+    expect(alertAdvice(advice)).to.deep.equal({
       explanations: ['The node is empty.', 'Ask Ann'],
       hasCommand: true,
-      step: 'To fix it: homelab doctor',
+      step: nextStep('To fix it', homelab`doctor`),
     })
   })
 
@@ -222,7 +227,7 @@ describe('alerts', () => {
     it(`failed and overdue backups add no alert to their cause: ${kind}`, async () => {
       lab.configure({services: [{...serviceNamed('db'), type: 'vm', vmid: 100}]})
       await lab.night()
-      lab.outbox.queue({...cause, body: 'the cause', nextStep: nextStep('To see more', 'doctor')})
+      lab.outbox.queue({...cause, body: 'the cause', nextStep: nextStep('To see more', homelab`doctor`)})
       lab.source().failure = {kind, message: 'refused', details: {vmid: 100}}
       await lab.nights(3)
       await lab.scan()
@@ -306,7 +311,7 @@ describe('alerts', () => {
     await lab.night()
     const {body, title} = weeklySummary(lab.autopilot)
     expect(title).to.equal('1 open problem')
-    expect(body.split('\n')).to.deep.equal([
+    expect(String(body).split('\n')).to.deep.equal([
       'Backed up: 1 of 2 services. Missing: git.',
       'Copied to usb: 1 of 2 services. Missing: git.',
       'Restore tests: none in the last 7 days.',

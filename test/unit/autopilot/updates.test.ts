@@ -23,6 +23,7 @@ import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {dice} from '../../helpers/placement/random-clusters.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const service: ServiceSettings = {
   name: 'shop',
@@ -261,16 +262,16 @@ describe('updates', () => {
       'error.message',
       'the update of shop failed, but the service still works: disk full',
     )
-    expect(first).to.have.nested.property('error.hint').that.contains('homelab autopilot rollback shop')
+    expect(plain(first)).to.have.nested.property('error.hint').that.contains('homelab autopilot rollback shop')
     shop.createRollbackPoint = async () => ok(undefined) as never
     clock.advance(1000)
     const [second] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
-    expect(second).to.have.nested.property('error.hint', 'To try again: homelab autopilot update shop')
+    expect(plain(second)).to.have.nested.property('error.hint', 'To try again: homelab autopilot update shop')
   })
 
   it('an update reports the package names, warnings and problems', async () => {
     const texts: string[] = []
-    autopilot.with(Outbox, {queue: ({body: text}: Alert) => void texts.push(text)})
+    autopilot.with(Outbox, {queue: ({body: text}: Alert) => void texts.push(String(text))})
     const many = Array.from({length: 11}, (_, at) => ({name: `p${at}`, ...(at === 0 && {available: '2'})}))
     shop.available = async () => ok(many) as never
     shop.apply = async () => ok({warnings: ['restart it'], needsRestart: true}) as never

@@ -28,7 +28,7 @@ describe('flags in a remote command', () => {
   }))
     it(`${line} is refused`, () => {
       expect(refusalOf(line)?.message).to.include(`whether ${flag} is`)
-      expect(refusalOf(line)?.hint).not.to.include('secret')
+      expect(String(refusalOf(line)?.hint)).not.to.include('secret')
     })
 
   for (const line of [

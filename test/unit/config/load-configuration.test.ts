@@ -10,6 +10,7 @@ import {resolveContext} from '../../../src/config/resolve-context.js'
 import {approve} from '../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const USER = `currentContext: lab
 contexts:
@@ -91,7 +92,7 @@ describe('loading the configuration', () => {
     const file = folder.write('config.yaml', USER.replace('secretEnv: LAB', 'secret: hunter2-secret'), 0o644)
     const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('config-invalid')
-    expect(failed.hint).to.equal(`chmod 600 ${file}`)
+    expect(plain(failed.hint)).to.equal(`chmod 600 ${file}`)
     folder.write('config.yaml', USER, 0o644)
     expect((await loadConfiguration(folder.environment())).isOk()).to.equal(true)
   })
@@ -108,7 +109,9 @@ describe('loading the configuration', () => {
 
   it('refuses a file that everybody can write, or that belongs to someone else', async () => {
     const file = folder.write('config.yaml', USER, 0o666)
-    expect((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().hint).to.equal(`chmod go-w ${file}`)
+    expect(plain((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().hint)).to.equal(
+      `chmod go-w ${file}`,
+    )
     folder.write('config.yaml', USER)
     stubForeignOwner(file)
     const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()

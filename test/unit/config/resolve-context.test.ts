@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import type {Configuration} from '../../../src/config/configuration.js'
 import {parseText} from '../../../src/config/format/parse-text.js'
 import {resolveContext} from '../../../src/config/resolve-context.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const PIN = Array.from({length: 32}, () => 'AB').join(':')
 const settings = parseText(
@@ -38,7 +39,9 @@ describe('which context is used', () => {
       message: 'no cluster is configured',
     })
     const {currentContext: _, ...undecided} = configuration
-    expect(resolveContext(undecided, {})._unsafeUnwrapErr().hint).to.include('homelab context use').and.include('home')
+    expect(plain(resolveContext(undecided, {})._unsafeUnwrapErr().hint))
+      .to.include('homelab context use')
+      .and.include('home')
     expect(resolveContext({...configuration, currentContext: 'gone'}, {})._unsafeUnwrapErr().kind).to.equal(
       'config-invalid',
     )
@@ -47,7 +50,7 @@ describe('which context is used', () => {
   it('suggests the name that was meant', () => {
     const failed = resolveContext(configuration, {}, 'hoem')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('not-found')
-    expect(failed.hint).to.include('did you mean home?')
+    expect(plain(failed.hint)).to.include('did you mean home?')
     expect(resolveContext(configuration, {}, 'toString')._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 
@@ -119,7 +122,7 @@ describe('which context is used', () => {
   it('explains how to approve the project file that defines the requested context', () => {
     const unapproved = {file: '/w/homelab.yaml', contexts: ['ci'], images: [], machineClasses: []}
     for (const name of [undefined, 'ci'])
-      expect(resolveContext({...empty, unapproved}, {}, name)._unsafeUnwrapErr().hint).to.include(
+      expect(plain(resolveContext({...empty, unapproved}, {}, name)._unsafeUnwrapErr().hint)).to.include(
         'homelab config trust',
       )
     expect(resolveContext({...configuration, unapproved}, {}, 'other')._unsafeUnwrapErr().kind).to.equal('not-found')

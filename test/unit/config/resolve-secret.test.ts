@@ -7,6 +7,7 @@ import {resolveSecret, type SecretEnvironment} from '../../../src/config/resolve
 import type {SecretSource} from '../../../src/config/configuration.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 describe('resolving a secret', () => {
   let folder: ConfigFolder
@@ -53,7 +54,7 @@ describe('resolving a secret', () => {
   it('refuses a file that others can read', async () => {
     for (const mode of [0o640, 0o610, 0o604, 0o601]) {
       const file = folder.write(`s${mode}`, 'x', mode)
-      expect(await failure({kind: 'file', path: file})).to.deep.include({
+      expect(plain(await failure({kind: 'file', path: file}))).to.deep.include({
         kind: 'config-invalid',
         hint: `chmod 600 ${file}`,
       })

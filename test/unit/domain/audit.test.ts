@@ -19,10 +19,11 @@ import {
   WEB,
   type Scenario,
 } from '../../helpers/backup/audit-facts.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 type Case = Scenario & {readonly options?: AuditOptions}
 
-const audit = ({options, ...scenario}: Case) => auditReport(auditFacts(scenario), options)
+const audit = ({options, ...scenario}: Case) => plain(auditReport(auditFacts(scenario), options))
 const failure = (message: string) => fail('refused', message)._unsafeUnwrapErr()
 const jobErrors = {state: 'failed', exitStatus: 'job errors'} as const
 const failedRun = (vmid: number) =>
@@ -600,10 +601,23 @@ describe('the rules of the backup audit', () => {
     })
   }
 
+  it('the fix for a left-out disk does not name its volume, which a move would replace', () => {
+    const fixes = (scenario: Case) => audit(scenario).findings.map(({fix}) => fix)
+    const off = `${DATA},backup=0`
+    expect(fixes({guests: [{}, {name: 'db'}], config: {...CONFIG, scsi1: off}})).to.deep.equal([
+      'homelab proxmox vm disk set web scsi1 --backup',
+      'homelab proxmox vm disk set db scsi1 --backup',
+    ])
+    expect(fixes(container(`${DATA},mp=/data`))).to.deep.equal(['homelab proxmox lxc disk set web mp0 --backup'])
+    expect(fixes({config: {scsi0: off, scsi1: off, scsi2: '/dev/sdb,backup=0'}, options: hasRoot})).to.deep.equal([
+      'homelab proxmox vm disk set web scsi0 --backup && homelab proxmox vm disk set web scsi1 --backup',
+    ])
+  })
+
   it('quotes text from the server in a fix', () => {
     const volume = "nas:backup/a'; $(reboot) #.vma.zst"
     const {findings} = audit({foreign: [backup(500, {volume})]})
-    expect(splitCommand(findings[0]!.fix!)).to.deep.equal(['homelab', 'proxmox', 'backup', 'protect', volume])
+    expect(splitCommand(String(findings[0]!.fix))).to.deep.equal(['homelab', 'proxmox', 'backup', 'protect', volume])
   })
 
   it('prints no control characters or forged lines from the server', () => {

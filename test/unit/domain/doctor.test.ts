@@ -26,14 +26,16 @@ import {
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../../src/domain/doctor/storage-rules.js'
 import {clockOffset, type PackageSource} from '../../../src/domain/node/info.js'
 import type {Guest} from '../../../src/domain/guest.js'
+import {Advice} from '../../../src/domain/text/advice.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const NOW = Date.parse('2027-01-31T12:00:00Z')
 const daysAgo = (days: number) => new Date(NOW - days * 86_400_000).toISOString()
-const onNode = (line: string, node = 'server') => `${node}$ ${line}`
+const onNode = (line: string, node = 'server') => new Advice([`${node}$ ${line}`])
 const brief = (found: readonly Diagnosis[]) =>
   found.map(({evidence, fix, message, severity, subject}) => [
     ...[severity, subject, evidence === undefined ? message : `${message} (${evidence})`],
-    ...(fix === undefined ? [] : [fix]),
+    ...(fix === undefined ? [] : [String(fix)]),
   ])
 
 const guest = (vmid: number, name: string, more: Partial<Guest> = {}): Guest => ({
@@ -179,7 +181,7 @@ describe('doctor: nodes', () => {
       versionFindings(
         all.map((version, index) => ({node: `pve${index + 1}`, version})),
         onNode,
-      ).map(({fix}) => fix)
+      ).map(({fix}) => plain(fix))
     expect(versions('8.4.1', '8.4.1')).to.deep.equal([])
     expect(versions('8.4.9', '8.4.14')).to.deep.equal(['pve1$ apt update && apt full-upgrade'])
     expect(versions('9.0.3', '8.4.14')).to.deep.equal(['pve2$ pve8to9 --full'])
@@ -211,7 +213,7 @@ describe('doctor: nodes', () => {
 
   it('a node cannot inject a command into a fix', () => {
     const services = [{service: 'x;reboot', state: 'dead', unitState: 'enabled'}]
-    expect(serviceFindings([{node: 'pve1', services}], true).map(({fix}) => fix)).to.deep.equal([
+    expect(serviceFindings([{node: 'pve1', services}], true).map(({fix}) => plain(fix))).to.deep.equal([
       "homelab proxmox api post '/nodes/pve1/services/x;reboot/start' --wait",
     ])
   })
@@ -220,7 +222,9 @@ describe('doctor: nodes', () => {
     const source = (url: string, enabled = true) => ({path: '/etc/apt/x.list', index: 1, enabled, urls: [url]})
     const enterprise = 'https://enterprise.proxmox.com/debian/pve'
     const found = (sources: readonly PackageSource[], status = 'notfound', ...nodes: readonly string[]) =>
-      updateFindings(['pve1', ...nodes].map((node) => ({node, sources, subscription: {status}}))).map(({fix}) => fix)
+      updateFindings(['pve1', ...nodes].map((node) => ({node, sources, subscription: {status}}))).map(({fix}) =>
+        plain(fix),
+      )
     expect(found([source(enterprise)], 'active')).to.deep.equal([])
     expect(found([source(enterprise, false), source('http://download.proxmox.com/debian/pve')])).to.deep.equal([])
     expect(found([source(enterprise)])).to.deep.equal(['homelab proxmox node no-subscription pve1'])
@@ -260,7 +264,7 @@ describe('doctor: permissions', () => {
   })
 
   it('the suggested permissions go to a token and its user', () => {
-    const fix = (login: string) => permissionFindings(login, {}, onNode).map((found) => found.fix)
+    const fix = (login: string) => permissionFindings(login, {}, onNode).map((found) => plain(found.fix))
     const grant = 'server$ pveum acl modify / --roles PVEAuditor,PVEDatastoreAdmin'
     expect(fix('a@pve!t')).to.deep.equal([`${grant} --users a@pve --tokens a@pve!t`])
     expect(fix('a@pve')).to.deep.equal([`${grant} --users a@pve`])
@@ -295,7 +299,7 @@ describe('doctor: storages', () => {
   it('doctor reports disks without a guest', () => {
     const disk = (vmid: number, content = 'images') => ({volume: `nas:${vmid}/vm-${vmid}-disk-0.raw`, content, vmid})
     const nas = storage('nas', 'pve1', {shared: true, volumes: [disk(100), disk(999), disk(998, 'backup')]})
-    expect(diskFindings(orphanedDisks([nas], [DB])).map(({fix}) => fix)).to.deep.equal([
+    expect(diskFindings(orphanedDisks([nas], [DB])).map(({fix}) => plain(fix))).to.deep.equal([
       'homelab proxmox api delete /nodes/pve1/storage/nas/content/nas:999%2Fvm-999-disk-0.raw --wait',
     ])
   })
@@ -309,7 +313,8 @@ describe('doctor: guests', () => {
       ...(code !== undefined && {refused: {code}}),
     })
     const locks = [lock(DB), lock(DNS, 'not-supported'), lock(GIT, 'refused'), {guest: GIT}]
-    const fixes = (mayUnlock: boolean) => lockFindings(locks, [DB, DNS, GIT], mayUnlock, onNode).map(({fix}) => fix)
+    const fixes = (mayUnlock: boolean) =>
+      lockFindings(locks, [DB, DNS, GIT], mayUnlock, onNode).map(({fix}) => plain(fix))
     expect(fixes(true)).to.deep.equal(['homelab proxmox vm unlock db', 'pve1$ pct unlock 200'])
     expect(fixes(false)).to.deep.equal(['pve1$ qm unlock 100', 'pve1$ pct unlock 200'])
   })
@@ -318,7 +323,7 @@ describe('doctor: guests', () => {
     const volume = 'nas:200/vm-200-disk-1.raw'
     const nas = storage('nas', 'pve1', {volumes: [{volume, content: 'rootdir', sizeBytes: 1024}]})
     const config = {rootfs: 'nas:200/vm-200-disk-0.raw,size=4G', unused0: volume}
-    expect(unusedDiskFindings(unusedDisks(DNS, config), [DNS], [nas])).to.deep.equal([
+    expect(plain(unusedDiskFindings(unusedDisks(DNS, config), [DNS], [nas]))).to.deep.equal([
       {
         code: 'disk-unused',
         severity: 'notice',

@@ -23,6 +23,7 @@ import {
 import {decidePruning, type PruneRequest} from '../../../src/domain/snapshot/pruning.js'
 import {treeOf} from '../../../src/domain/snapshot/tree.js'
 import type {Guest} from '../../../src/domain/guest.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const web: Guest = {
   vmid: 100,
@@ -74,7 +75,7 @@ describe('names of snapshots', () => {
   })
 
   it('an unknown snapshot name suggests the closest one', () => {
-    expect(findSnapshotByName(web, chain('before'), 'befor')._unsafeUnwrapErr().hint).to.contain('"before"')
+    expect(plain(findSnapshotByName(web, chain('before'), 'befor')._unsafeUnwrapErr().hint)).to.contain('"before"')
     expect(findSnapshotByName(web, chain('before'), 'before').isOk()).to.equal(true)
   })
 })

@@ -14,6 +14,7 @@ import {
 } from '../../../src/repositories/failure.js'
 import {isAboutState} from '../../../src/repositories/failure-rules.js'
 import {validatorVectors} from '../../helpers/proxmox/validator-vectors.js'
+import {plain} from '../../helpers/cli/plain.js'
 
 const ENDPOINT = 'https://pve1.lan:8006'
 
@@ -272,7 +273,7 @@ describe('failureFromRequest', () => {
 
   it('does not blame only the node if a request to a storage times out', () => {
     const failed = refused(596, 'Connection timed out', undefined, 'get', '/nodes/pve1/storage/nas/content')
-    expect(failed.hint).to.contain('the storage or the node')
+    expect(plain(failed.hint)).to.contain('the storage or the node')
   })
 
   it('explains why a share refuses a new storage', () => {
@@ -339,7 +340,7 @@ describe('failureFromRequest', () => {
     it('reports the failed hotplug of a VM as pending', () => {
       const errors = {net1: 'hotplug problem - error on hot-unplugging device'}
       const failed = refused(400, 'Parameter verification failed.', errors, 'put', '/nodes/pve1/qemu/100/config')
-      expect(failed.hint).to.contain('homelab proxmox vm config set 100 --revert net1')
+      expect(plain(failed.hint)).to.contain('homelab proxmox vm config set 100 --revert net1')
     })
 
     it('does not report the failed hotplug of a container as pending', () => {
@@ -500,7 +501,7 @@ describe('failureFromRequest', () => {
       const failed = translate({kind: 'certificate-changed', expected: 'AA:AA', actual: 'BB:BB'})
       expect(failed.kind).to.equal('certificate-changed')
       expect(failed.details).to.deep.equal({endpoint: ENDPOINT, expected: 'AA:AA', actual: 'BB:BB'})
-      expect(failed.hint).to.include('AA:AA').and.include('BB:BB').and.include(`homelab auth login ${ENDPOINT}`)
+      expect(plain(failed.hint)).to.include('AA:AA').and.include('BB:BB').and.include(`homelab auth login ${ENDPOINT}`)
     })
 
     it('distinguishes an untrusted certificate from a changed one', () => {

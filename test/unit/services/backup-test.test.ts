@@ -18,6 +18,7 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {TestGuestRemoval} from '../../../src/services/restore-test/removal.js'
 import {TaskService} from '../../../src/services/task/tasks.js'
 import {auditFacts, backup, WEB} from '../../helpers/backup/audit-facts.js'
+import {plain} from '../../helpers/cli/plain.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const taskFailure = (line: string) =>
@@ -34,7 +35,7 @@ describe('the steps of a backup test', () => {
     pve.stub(GuestService).select.returns(okAsync([WEB]))
     pve.stub(BackupAuditService).collect.returns(okAsync(auditFacts({backups: [], foreign: [backup()]})))
     const found = await new SubjectService(pve).find({names: [], selectors: [], all: true})
-    expect(found._unsafeUnwrap().subjects[0]?.backup._unsafeUnwrapErr().hint).to.contain(backup().volume)
+    expect(plain(found._unsafeUnwrap().subjects[0]?.backup._unsafeUnwrapErr().hint)).to.contain(backup().volume)
   })
 
   it('a test container is disconnected, and does not wait for DHCP', () => {

@@ -68,7 +68,7 @@ async function endOf(plan: ResultAsync<Plan, Failure>): Promise<string> {
   const done = await plan.andThen((planned) => planned.apply(IN_TIME))
   return done.match(
     () => 'ok',
-    ({hint = '', kind}) => [kind, ...new Set(hint.match(/--force|unlock/g))].join(' '),
+    ({hint = '', kind}) => [kind, ...new Set(String(hint).match(/--force|unlock/g))].join(' '),
   )
 }
 

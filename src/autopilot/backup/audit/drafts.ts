@@ -2,6 +2,7 @@ import {storageNamed, type AuditFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type AuditFinding, type Fault} from '../../../domain/audit/finding.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {lockId} from '../../core/causes.js'
 import {monitored} from '../../core/settings/monitored.js'
@@ -37,14 +38,14 @@ function messageOf(findings: readonly AuditFinding[]): string {
   return messages.join('; ')
 }
 
-function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFault[]): string {
+function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFault[]): Prose {
   const {advice, code, fix} = findings[0]!
   // The audit would suggest a second backup job.
   if (code === 'same-node' && faults.every(({service}) => service !== undefined))
-    return 'To copy the backups to another machine: homelab autopilot add copy'
+    return prose`To copy the backups to another machine: ${homelab`autopilot add copy`}`
   const hasSingleFix = findings.length === 1 && fix !== undefined
-  const command = hasSingleFix ? `To fix it: ${fix}` : 'To see more: homelab proxmox backup audit'
-  return advice === undefined ? command : `${advice} ${command}`
+  const command = hasSingleFix ? prose`To fix it: ${fix}` : prose`To see more: ${homelab`proxmox backup audit`}`
+  return advice === undefined ? command : prose`${advice} ${command}`
 }
 
 function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {

@@ -1,6 +1,7 @@
 import {createHash} from 'node:crypto'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../../core/state/catalog-records.js'
 
 /** How long a notice stays open, and holds its backups, if nobody acknowledges it. */
@@ -95,15 +96,15 @@ export function isIgnorableAudit({audit}: StoredFinding): boolean {
 }
 
 /** Returns the lines that tell the user what to do about a reported problem. */
-export function adviceFor(finding: StoredFinding): string[] {
+export function adviceFor(finding: StoredFinding): Prose[] {
   const {audit, holds = [], id, ignore, code, advice} = finding
   // Ignoring the audit's code would not help here, because the service would still lack backups.
   if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups)) return [advice, LEAVE_OUT_GUEST]
-  if (isIgnorableAudit(finding)) return [advice, `If this is intended: homelab autopilot ignore ${id}`]
+  if (isIgnorableAudit(finding)) return [advice, prose`If this is intended: ${homelab`autopilot ignore ${id}`}`]
   const held = holds.length === 0 ? [] : ['The last backup before this change is held (kept from deletion)']
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
-  const ack = canAcknowledge(finding) ? [`${purpose}: homelab autopilot ack ${id}`] : []
+  const ack = canAcknowledge(finding) ? [prose`${purpose}: ${homelab`autopilot ack ${id}`}`] : []
   const when = canAcknowledge(finding) ? 'If it happens regularly' : 'If this is intended'
-  const ignoring = ignore === undefined ? [] : [`${when}: homelab autopilot ignore ${id}`]
+  const ignoring = ignore === undefined ? [] : [prose`${when}: ${homelab`autopilot ignore ${id}`}`]
   return [advice, ...held, ...ack, ...ignoring]
 }

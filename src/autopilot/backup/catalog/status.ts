@@ -3,6 +3,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
 import {utcText} from '../../../domain/time/zone.js'
+import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {monitored, serviceOf} from '../../core/settings/monitored.js'
@@ -69,7 +70,7 @@ export interface ServiceStatus {
   /** The former form of `testResult`, for scripts. `not-testable` means that `notTestable` is set. */
   readonly restoreTest?: 'failed' | 'not-testable' | 'ok'
   /** Why the last restore test was skipped or unconfirmed. This does not mean that the backup is faulty. */
-  readonly notTestable?: string
+  readonly notTestable?: Prose
   /** Time and duration of the test of `testResult`, unless it was skipped. */
   readonly restoreTestedAt?: string
   readonly restoreSeconds?: number
@@ -83,9 +84,9 @@ export interface ServiceStatus {
   /** The certificates that expire within their `certificate_days`. They do not affect `state`. */
   readonly certificateWarnings?: readonly string[]
   /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
-  readonly alertWarnings?: readonly string[]
+  readonly alertWarnings?: readonly Prose[]
   /** The most urgent reason why the service's state is not `ok`. */
-  readonly problem?: string
+  readonly problem?: Prose
   /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
@@ -111,7 +112,7 @@ export interface FindingStatus extends Pick<
   readonly kind: StoredFinding['code']
   /** The code of a finding of the backup audit. */
   readonly code?: AuditCode
-  readonly nextSteps: readonly string[]
+  readonly nextSteps: readonly Prose[]
   readonly openedAt: string
   /** The run IDs of the backups that are protected from pruning because of this problem. */
   readonly heldRuns?: readonly string[]
@@ -328,12 +329,12 @@ function missedBackup(state: AutopilotState, service: ServiceSettings, savedAt =
   return `the last backup was missed: ${stepProblem(step)}`
 }
 
-function testProblem(service: string, {backup, reason}: ServiceTest): string {
-  const command = `homelab autopilot backup test ${service}`
-  if (backup === undefined) return `${reason}. ${repairAdvice(false)}: ${command}`
+function testProblem(service: string, {backup, reason}: ServiceTest): Prose {
+  const command = homelab`autopilot backup test ${service}`
+  if (backup === undefined) return prose`${reason}. ${repairAdvice(false)}: ${command}`
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
   const outcome = isFailedRestore({reason}) ? 'cannot be read' : 'failed its test'
-  return `the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
+  return prose`the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
 }
 
 function testStatus(
@@ -349,7 +350,7 @@ function testStatus(
   return defined({
     testResult: current.result,
     restoreTest: current.result === 'failed' ? 'failed' : otherwise,
-    notTestable: obstacle && [obstacle.reason, obstacle.hint].filter(Boolean).join('. '),
+    notTestable: obstacle && sentences(obstacle.reason, obstacle.hint),
     restoreTestedAt: current.result === 'skipped' ? undefined : current.testedAt,
     restoreSeconds: current.seconds,
     restoreTestPartial: current.partial,
@@ -360,17 +361,17 @@ function testStatus(
  * Describes an interrupted restore of a service, if there is one. It leaves the service stopped or half restored, and
  * blocks its backups.
  */
-function interruptedRestore(state: AutopilotState, name: string): string | undefined {
+function interruptedRestore(state: AutopilotState, name: string): Prose | undefined {
   const step = state.openRestores(name).find(({result}) => result?.inPlace === true)
   if (step === undefined || state.busy().has(name)) return undefined
-  return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
+  return prose`the last restore was not completed. To complete it: ${homelab`autopilot resume ${step.run}`}`
 }
 
 /** Returns the message for a service that has no backups at the primary destination, but still has copies elsewhere. */
-function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
+function lostPrimary(copies: readonly CopyStatus[]): Prose | undefined {
   const places = copies.filter(({createdAt}) => createdAt !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
-  return `the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: homelab autopilot backup run`
+  return prose`the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: ${homelab`autopilot backup run`}`
 }
 
 function stepProblem(step: ServiceStep | undefined): string | undefined {
@@ -455,7 +456,7 @@ function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined)
     .map((path) => ({
       name: path,
       leftOut: 'the path was added after the last backup',
-      remedy: `homelab autopilot backup run ${name}`,
+      remedy: homelab`autopilot backup run ${name}`,
     }))
 }
 

@@ -1,4 +1,5 @@
 import {defined} from '../../../domain/defined.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {isLost, type Location} from '../../core/settings/location.js'
 
 /** Predicts whether a service or one of its backups would survive the loss of a machine or site. */
@@ -19,7 +20,7 @@ export interface Survivor {
   readonly createdAt?: string
   readonly ageSeconds?: number
   /** Why no backup of the service would be usable after the disaster, or why that is uncertain. */
-  readonly problem?: string
+  readonly problem?: Prose
 }
 
 /** The newest intact backup of a service at one destination. */
@@ -73,7 +74,7 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
       createdAt: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
       problem: locked
-        ? `the password of ${locked.destination} might exist only on this machine; to print it: homelab autopilot recovery-kit`
+        ? prose`the password of ${locked.destination} might exist only on this machine; to print it: ${homelab`autopilot recovery-kit`}`
         : problemOf(originalSurvives, best, replicas),
     }),
   }

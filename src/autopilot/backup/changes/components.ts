@@ -1,5 +1,6 @@
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
@@ -158,7 +159,7 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
-    advice: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
+    advice: retryStep(remedy === undefined ? 'Include it' : prose`To include it in the backup: ${remedy}`, context),
     holds,
     ignore: {setting: 'not_backed_up', subject: name},
   }
@@ -291,7 +292,7 @@ function removedNotice(name: string, before: Hold, context: ComponentContext): F
     subject: subjectSince(name, before),
     severity: 'notice',
     message: `${quotedPath(name)} ${reason}`,
-    advice: `To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
+    advice: prose`To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
     holds: [holdOf(before)],
   }
 }
@@ -341,6 +342,6 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   return wasBackedUp === false ? [] : [holdOf(previous)]
 }
 
-function retryStep(action: string, {service}: ComponentContext): string {
-  return `${action}. Then run: homelab autopilot backup run ${service}`
+function retryStep(action: Prose, {service}: ComponentContext): Prose {
+  return prose`${action}. Then run: ${homelab`autopilot backup run ${service}`}`
 }

@@ -7,6 +7,7 @@ import {patternsBelow} from '../../core/programs/tar.js'
 import type {FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /** Takes the place of the path in the subject of the notice. A folder there would hide the other losses in it. */
 export const EXCLUDED_FILES = 'excluded files'
@@ -46,7 +47,7 @@ export function exclusionNotice(
       subject,
       severity: 'notice',
       message: `the exclude setting now leaves out ${counted(count, 'file')} that earlier backups contain`,
-      advice: `To restore the missing data, run: ${restoreCommand(context.service, backup)}`,
+      advice: prose`To restore the missing data, run: ${restoreCommand(context.service, backup)}`,
       holds: [holdOf(backup)],
     }
   }

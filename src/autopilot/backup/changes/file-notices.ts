@@ -11,6 +11,7 @@ import type {SmallLoss} from './small-losses.js'
 import {pathOf, type Tree} from './trees.js'
 import type {VitalLoss} from './vital.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /**
  * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
@@ -65,7 +66,8 @@ export function treeNotice(
   const similar = context.open.filter(
     ({holds = [], subject}) => holds.length > 0 && withoutNumbers(pathOfSubject(subject)) === withoutNumbers(path),
   )
-  return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, holds: []} : notice
+  const loss = {files: changed, how: deleted === changed ? 'lost' : change} as const
+  return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, loss, holds: []} : {...notice, loss}
 }
 
 export function vitalNotice({path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {
@@ -82,7 +84,7 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
     subject: subjectSince(path, before),
     severity: 'notice',
     message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
-    advice: `Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
+    advice: prose`Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
     holds: [holdOf(before)],
     ...defined({ignore: ignoreRule(path, context)}),
   }
@@ -112,7 +114,7 @@ function lossNotice(
     subject: subjectSince(path, before),
     severity: 'notice',
     message,
-    advice: `To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
+    advice: prose`To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
     holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }

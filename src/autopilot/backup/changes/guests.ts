@@ -4,6 +4,7 @@ import type {FindingDraft, StoredHistory} from '../../core/state/catalog-records
 import type {InspectionContext} from './context.js'
 import {MAX_BASELINE_AGE_MS, MAX_PAUSE_MS} from './small-losses.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /**
  * A guest backup counts as shrunk if it is smaller than this fraction of an earlier one. Sizes normally vary by a few
@@ -30,7 +31,7 @@ export function inspectIdentity({components, previous, service}: InspectionConte
     subject: subjectSince(service, previous),
     severity: 'notice',
     message: `The guest has a different ${isOtherUid ? 'uid' : 'UUID or MAC address'} than in the previous backup, so it may be a new guest`,
-    advice: `If data is missing, run: ${restoreCommand(service, previous, false)}`,
+    advice: prose`If data is missing, run: ${restoreCommand(service, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
@@ -70,7 +71,7 @@ export function inspectSize(
       subject: subjectSince(service, largest),
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
-      advice: `If data is missing, run: ${restoreCommand(service, largest, false)}`,
+      advice: prose`If data is missing, run: ${restoreCommand(service, largest, false)}`,
       holds: [holdOf(largest)],
     }
     return {findings: [draft], history: {baselines: []}}

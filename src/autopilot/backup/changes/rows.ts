@@ -7,6 +7,7 @@ import type {InspectionContext} from './context.js'
 import {isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /** A database with at least this many rows is reported if it loses all of them. */
 export const MIN_EMPTIED_ROWS = 10
@@ -57,7 +58,7 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quotedPath(name)} ${loss}`,
-        advice: `Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(service, reference)}`,
+        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOf(reference)],
         ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },

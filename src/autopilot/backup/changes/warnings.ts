@@ -1,4 +1,5 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {StoredFinding, FindingDraft} from '../../core/state/catalog-records.js'
 import {hashOf} from './paths.js'
 import {quoted} from './wording.js'
@@ -44,7 +45,7 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
       subject,
       severity: 'notice',
       message: `The backup finished with a warning: ${quoted(warning)}`,
-      advice: `Fix the cause, then run: homelab autopilot backup run ${service}`,
+      advice: prose`Fix the cause, then run: ${homelab`autopilot backup run ${service}`}`,
       ...(subject in input.seen && {isRepeat: true}),
     }))
   const findings = [...recorded, ...opened]

@@ -1,4 +1,5 @@
 import type {Hold} from '../../core/state/catalog-records.js'
+import {homelab, type Advice} from '../../../domain/text/advice.js'
 
 const MAX_QUOTED_LENGTH = 160
 const SINCE = ' since '
@@ -23,10 +24,10 @@ export function quotedPath(path: string): string {
  * Returns the command that restores a backup that was kept because of suspected data loss. The command overwrites nothing.
  * @param toFolder false to put back missing files, or to restore a guest as a new guest
  */
-export function restoreCommand(service: string, hold: Hold, toFolder = true): string {
+export function restoreCommand(service: string, hold: Hold, toFolder = true): Advice {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
-  const target = toFolder ? ` --to ./${service}-${nextSecond.split('T')[0]}` : ''
-  return `homelab autopilot restore ${service} --before ${nextSecond}${target}`
+  const target = toFolder ? ['--to', `./${service}-${nextSecond.split('T')[0]}`] : []
+  return homelab`autopilot restore ${service} --before ${nextSecond} ${target}`
 }
 
 /**

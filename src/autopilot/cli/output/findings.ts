@@ -1,5 +1,6 @@
 import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
 import {findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
 import {backupVerdict, copyVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
@@ -15,16 +16,16 @@ import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
 import {declareStopStep} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
-export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
+export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
   const subject = service === undefined ? '' : ` (${service})`
-  return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => `  ${step}`)]
+  return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => prose`  ${step}`)]
 }
 
 /**
  * Formats the unresolved backup problems of these services. A problem that affects several services is listed once.
  * @param shown problem messages that were already printed, and are not repeated
  */
-function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
+function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): Prose[] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
   return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
     const concerned = all.filter(({finding}) => finding.id === id)
@@ -44,13 +45,13 @@ export function statusNotes(
   services: readonly ServiceStatus[],
   shown: readonly string[],
   ofCluster: readonly FindingStatus[],
-): string[] {
+): Prose[] {
   // The warning about unlisted guests already covers `no-job`.
   const others = ofCluster.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
   return [
     ...openFindingLines(services, shown),
     ...others,
-    ...(services[0]?.alertWarnings ?? []).map((text) => `warning: ${text}`),
+    ...(services[0]?.alertWarnings ?? []).map((text) => prose`warning: ${text}`),
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
     ...downGuestLines(services),
     ...notTestableLines(services),
@@ -59,9 +60,9 @@ export function statusNotes(
   ]
 }
 
-function downGuestLines(services: readonly ServiceStatus[]): string[] {
+function downGuestLines(services: readonly ServiceStatus[]): Prose[] {
   const down = services.filter(({health, type}) => health === 'down' && isInCluster({type}))
-  return down.map(({name}) => `${name} is down. ${declareStopStep(name)}`)
+  return down.map(({name}) => prose`${name} is down. ${declareStopStep(name)}`)
 }
 
 function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {
@@ -71,9 +72,9 @@ function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {
 }
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */
-function notTestableLines(services: readonly ServiceStatus[]): string[] {
+function notTestableLines(services: readonly ServiceStatus[]): Prose[] {
   return services.flatMap(({name, notTestable}) =>
-    notTestable ? `the last test of ${name} proved nothing: ${notTestable}` : [],
+    notTestable ? prose`the last test of ${name} proved nothing: ${notTestable}` : [],
   )
 }
 
@@ -91,7 +92,10 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
       'check-failed',
       `${service} was backed up, but ${problems.map(({message}) => message).join('; ')}`,
       {
-        hint: problems.flatMap(({nextSteps}) => nextSteps).join('. '),
+        hint: joinProse(
+          problems.flatMap(({nextSteps}) => nextSteps),
+          '. ',
+        ),
         details: {run, backup, findings},
       },
     )
@@ -102,7 +106,7 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
 
 /** Warns about data that no service backs up, and shows the config lines that would add it. */
 export async function reportUncovered(
-  command: {warning(text: string): Promise<void>},
+  command: {warning(text: Prose): Promise<void>},
   hosts: readonly UncoveredData[],
 ): Promise<void> {
   for (const {host, items = []} of hosts) {
@@ -118,14 +122,14 @@ export async function reportUncovered(
  * large enough.
  */
 export async function reportSpace(
-  command: {warning(text: string): Promise<void>},
+  command: {warning(text: Prose): Promise<void>},
   forecasts: readonly DestinationForecast[],
 ): Promise<string[]> {
   const fitting: string[] = []
   for (const forecast of forecasts) {
     const lack = spaceWarning(forecast)
     const {space, unknown} = forecast
-    if (lack !== undefined) await command.warning(`${lack.message}. ${lack.advice}`)
+    if (lack !== undefined) await command.warning(prose`${lack.message}. ${lack.advice}`)
     else if (space !== undefined && forecast.neededBytes !== undefined) {
       const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
       const uncountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
@@ -161,7 +165,7 @@ export async function statusReminders(
   autopilot: Autopilot,
   copies: readonly BackupTarget[],
   environment: AppEnvironment,
-): Promise<string[]> {
+): Promise<Prose[]> {
   const {kitReminders} = await import('../../restore/kit/kit.js')
   return [
     ...(await kitReminders(autopilot, environment)),
@@ -173,20 +177,20 @@ export async function statusReminders(
 
 /** Warns once for each machine or site whose loss would leave services without any backup. */
 export async function reportUnprotected(
-  command: {warning(text: string): Promise<void>},
+  command: {warning(text: Prose): Promise<void>},
   unprotected: readonly {readonly lost: string; readonly service: string}[],
 ): Promise<void> {
   for (const lost of new Set(unprotected.map((entry) => entry.lost))) {
     const names = unprotected.flatMap((entry) => (entry.lost === lost ? entry.service : []))
     await command.warning(
-      `${names.join(', ')}: all backups would be lost together with ${lost}; to add another destination: homelab autopilot add copy`,
+      prose`${names.join(', ')}: all backups would be lost together with ${lost}; to add another destination: ${homelab`autopilot add copy`}`,
     )
   }
 }
 
 /** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
-export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
-  return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
+export function problemText({backupDoubt, problem = ''}: ServiceStatus): Prose {
+  return backupDoubt === undefined ? problem : prose`${problem}; ${backupDoubt}`
 }
 
 /** Returns the STATE column of `autopilot status`, such as `ok (1 warning)`. */

@@ -10,6 +10,7 @@ import {stoppedText} from '../../restore/recover/stored-guests.js'
 import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
 import {PRIMARY} from '../../core/settings/target.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
+import {joinProse, mapText, prose, type Prose} from '../../../domain/text/advice.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 
@@ -55,7 +56,7 @@ export function planDocument(plan: RecoveryPlan): object {
   }
 }
 
-export function planText(plan: RecoveryPlan): string {
+export function planText(plan: RecoveryPlan): Prose {
   const {bundle, deleted = [], mapping, problems, request, services, unsearched = []} = plan
   const {failures, manual, warnings} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
@@ -63,59 +64,66 @@ export function planText(plan: RecoveryPlan): string {
   const kept = services
     .filter(({action, keptFiles}) => action === 'keep' && keptFiles === undefined)
     .map(({name}) => name)
-  return [
-    'storage' in request.source
-      ? `Guests with backups on storage ${request.source.storage}`
-      : `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
-    ...section('Problems', problems.map(noteLine)),
-    ...section('Cannot be restored', [...services.flatMap(({reason}) => reason ?? []), ...failures].map(noteLine)),
-    ...section('Guests may be missing', unsearched.map(noteLine)),
-    ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
-    ...section('Existing files that will be kept', services.flatMap(keptLine)),
-    ...section('Existing guests that will be kept, without checking their disks', kept),
-    ...section(DELETED, deleted.map(noteLine)),
-    ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
-    ...section('Warnings', [...plan.warnings, ...warnings].map(noteLine)),
-    ...section('Manual steps after the recovery', manual.map(noteLine)),
-  ].join('\n')
+  return joinProse(
+    [
+      'storage' in request.source
+        ? `Guests with backups on storage ${request.source.storage}`
+        : `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
+      ...section('Problems', problems.map(noteLine)),
+      ...section('Cannot be restored', [...services.flatMap(({reason}) => reason ?? []), ...failures].map(noteLine)),
+      ...section('Guests may be missing', unsearched.map(noteLine)),
+      ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
+      ...section('Existing files that will be kept', services.flatMap(keptLine)),
+      ...section('Existing guests that will be kept, without checking their disks', kept),
+      ...section(DELETED, deleted.map(noteLine)),
+      ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
+      ...section('Warnings', [...plan.warnings, ...warnings].map(noteLine)),
+      ...section('Manual steps after the recovery', manual.map(noteLine)),
+    ],
+    '\n',
+  )
 }
 
 /** Formats the report of a recovery, with everything that is not back first. */
-export function reportText(report: RecoveryReport): string {
+export function reportText(report: RecoveryReport): Prose {
   const {deleted, failures, manual, mapping, ok, services, steps, unsearched, warnings} = report
   const kept = services.filter((service) => service.kept)
-  const linesOf = (wanted: ServiceReport['status'], isKept?: boolean): string[] =>
+  const linesOf = (wanted: ServiceReport['status'], isKept?: boolean): Prose[] =>
     services
       .filter((service) => service.status === wanted && (isKept === undefined || isKept === kept.includes(service)))
       .map(serviceLine)
-  const stepLines = (isOk: boolean): string[] =>
+  const stepLines = (isOk: boolean): Prose[] =>
     steps
       .filter(({status}) => isOk === (status === 'ok'))
-      .map(({message, step}) => `${step}: ${message ?? 'interrupted'}`)
+      .map(({message, step}) => prose`${step}: ${message ?? 'interrupted'}`)
   const [healthy, unchecked] = [linesOf('healthy', false), linesOf('unchecked', false)]
   const keptCount = kept.length === 0 ? '' : ` Kept as they were: ${kept.length}.`
-  return [
-    ...(ok ? [] : ['The recovery is incomplete: fix the causes below, then run the same command again.']),
-    `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
-    ...section('Not recovered', [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]),
-    ...section('Restored, but data is missing', linesOf('incomplete', false)),
-    ...section('Kept, but data may be missing', linesOf('incomplete', true)),
-    ...section('Not working', linesOf('unhealthy')),
-    ...section('Not finished', linesOf('open')),
-    ...section('Guests may be missing', unsearched.map(noteLine)),
-    ...section('Recovered and healthy', healthy),
-    ...section('Recovered, but health not checked', unchecked),
-    ...section('Kept, not restored', [...linesOf('healthy', true), ...linesOf('unchecked', true)]),
-    ...section(DELETED, deleted.map(noteLine)),
-    ...section('Also done', stepLines(true)),
-    ...section('Mapping', mapping.map(mappedLine)),
-    ...section('Warnings', warnings.map(noteLine)),
-    ...section('Manual steps', manual.map(noteLine)),
-  ].join('\n')
+  return joinProse(
+    [
+      ...(ok ? [] : ['The recovery is incomplete: fix the causes below, then run the same command again.']),
+      `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
+      ...section('Not recovered', [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]),
+      ...section('Restored, but data is missing', linesOf('incomplete', false)),
+      ...section('Kept, but data may be missing', linesOf('incomplete', true)),
+      ...section('Not working', linesOf('unhealthy')),
+      ...section('Not finished', linesOf('open')),
+      ...section('Guests may be missing', unsearched.map(noteLine)),
+      ...section('Recovered and healthy', healthy),
+      ...section('Recovered, but health not checked', unchecked),
+      ...section('Kept, not restored', [...linesOf('healthy', true), ...linesOf('unchecked', true)]),
+      ...section(DELETED, deleted.map(noteLine)),
+      ...section('Also done', stepLines(true)),
+      ...section('Mapping', mapping.map(mappedLine)),
+      ...section('Warnings', warnings.map(noteLine)),
+      ...section('Manual steps', manual.map(noteLine)),
+    ],
+    '\n',
+  )
 }
 
-function section(heading: string, items: readonly string[]): string[] {
-  return items.length === 0 ? [] : ['', `${heading}:`, ...items.map((item) => `  - ${item.replaceAll('\n', '\n    ')}`)]
+function section(heading: string, items: readonly Prose[]): Prose[] {
+  const indented = items.map((item) => mapText(item, (part) => part.replaceAll('\n', '\n    ')))
+  return items.length === 0 ? [] : ['', `${heading}:`, ...indented.map((item) => prose`  - ${item}`)]
 }
 
 function plannedLine(planned: PlannedService): string {
@@ -134,23 +142,23 @@ function plannedLine(planned: PlannedService): string {
   return [`${name}: ${details.filter(Boolean).join(', ')}`, ...folders.map((folder) => `to ${folder}`)].join('\n')
 }
 
-function keptLine({keptFiles, name, problem}: PlannedService): string[] {
+function keptLine({keptFiles, name, problem}: PlannedService): Prose[] {
   if (keptFiles === undefined) return []
   const {filled, loss = {subject: name, message: problem ?? 'no loss of files was found'}} = keptFiles
-  return [[noteLine(loss), ...filled.map((folder) => `${folder} is empty, and will be restored`)].join('\n')]
+  return [joinProse([noteLine(loss), ...filled.map((folder) => `${folder} is empty, and will be restored`)], '\n')]
 }
 
-function serviceLine(report: ServiceReport): string {
+function serviceLine(report: ServiceReport): Prose {
   const {ageSeconds, backupTime, folders = [], hint, message = 'interrupted', service} = report
   const age = ageSeconds === undefined ? '' : `; data from ${asTime(backupTime)} (${formatDuration(ageSeconds)} old)`
-  const lines = [`${message}${age}`, ...folders.map((folder) => `in ${folder}`)]
-  return noteLine({subject: service, message: lines.join('\n'), ...defined({hint})})
+  const lines = [prose`${message}${age}`, ...folders.map((folder) => `in ${folder}`)]
+  return noteLine({subject: service, message: joinProse(lines, '\n'), ...defined({hint})})
 }
 
 function mappedLine({from, kind, reason, to}: NameMapping): string {
   return `${kind} ${from} -> ${to} (${reason})`
 }
 
-function noteLine({hint, message, subject}: Note): string {
-  return `${subject}: ${message}${hint === undefined ? '' : `\n${hint}`}`
+function noteLine({hint, message, subject}: Note): Prose {
+  return prose`${subject}: ${message}${hint === undefined ? '' : prose`\n${hint}`}`
 }

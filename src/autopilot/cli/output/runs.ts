@@ -19,6 +19,7 @@ import {isInstallable} from '../../updates/found.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {findingLines} from './findings.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {restoreOutput} from '../../core/runs/output.js'
 import type {RunTexts} from '../command.js'
 
@@ -31,9 +32,9 @@ export const BACKUPS: RunTexts<ServiceResult> = {
     const id = shortBackupId(backup)
     const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`, [
       ...leftOut.map((component) => leftOutText(component)),
-      ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(warning)))),
+      ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(String(warning))))),
     ])
-    return [text, ...findings.flatMap((finding) => findingLines(finding))].join('\n  ')
+    return joinProse([text, ...findings.flatMap((finding) => findingLines(finding))], '\n  ')
   },
   nothing: 'nothing to back up',
 }
@@ -46,17 +47,18 @@ export const COPIES: RunTexts<CopyResult> = {
     const what = isNew ? `copied to ${place}` : `is already in ${place}`
     return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },
-  nothing: 'nothing to copy: these services have no second destination. To add one: homelab autopilot add copy',
+  nothing: prose`nothing to copy: these services have no second destination. To add one: ${homelab`autopilot add copy`}`,
 }
 
 export const UPDATES: RunTexts<UpdateResult> = {
   title: 'update services',
   done({backup, service, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
-    const undo = rollbackPointId === undefined ? '' : `\n  to undo the update: homelab autopilot rollback ${service}`
+    const undo =
+      rollbackPointId === undefined ? '' : prose`\n  to undo the update: ${homelab`autopilot rollback ${service}`}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
-    const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${saved}${undo}`}`
-    return withWarnings([text, ...waitingLines(waiting)].join('\n  '), warnings)
+    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`${updatesText(updates)}${saved}${undo}`}`
+    return withWarnings(joinProse([text, ...waitingLines(waiting)], '\n  '), warnings)
   },
   nothing: 'nothing to update',
 }
@@ -68,7 +70,7 @@ export const ROLLBACKS: RunTexts<Rollback> = {
     const headline = hasOnlyImages(rollbackPointId)
       ? `${service}: rolled back to its images from ${asTime(time)}`
       : `${service}: rolled back to its state from ${asTime(time)}`
-    return restored ? `${headline}\n${restored.summary}` : headline
+    return restored ? prose`${headline}\n${restored.summary}` : headline
   },
   nothing: 'nothing to roll back',
 }
@@ -156,8 +158,8 @@ export function hasOnlyImages(rollbackPoint: string): boolean {
   return rollbackPoint.startsWith(KEPT_IMAGES)
 }
 
-function withWarnings(text: string, warnings: readonly string[]): string {
-  return [text, ...warnings.map((warning) => `  warning: ${warning}`)].join('\n')
+function withWarnings(text: Prose, warnings: readonly Prose[]): Prose {
+  return joinProse([text, ...warnings.map((warning) => prose`  warning: ${warning}`)], '\n')
 }
 
 export function sweptText({name}: LeftoverGuest): string {

@@ -5,6 +5,8 @@ import {verdictOfFailure, withoutVerdict} from '../../backup/catalog/test-outcom
 import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
 import type {RunReport} from '../command.js'
 import {RESTORE_TESTS} from './runs.js'
+import {singleLine} from '../../../cli/output/wrap.js'
+import {joinProse, prose} from '../../../domain/text/advice.js'
 
 /** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */
 export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]): RunReport {
@@ -25,12 +27,12 @@ export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]):
     if (test.ok) return RESTORE_TESTS.done(test.value)
     const {hint, message} = test.error
     const line = oneLine(`${test.target}: ${verdictOfFailure(test.error)}: ${withoutVerdict(message)}`)
-    return hint === undefined ? line : `${line}\n  ${oneLine(hint)}`
+    return hint === undefined ? line : prose`${line}\n  ${singleLine(hint)}`
   })
   const otherwise = summary.ok < results.length ? EXIT_CODES.partial : 0
   return {
     value: {results, summary},
-    text: lines.join('\n') || RESTORE_TESTS.nothing,
+    text: joinProse(lines, '\n') || RESTORE_TESTS.nothing,
     exitCode: summary.failed > 0 ? EXIT_CODES['check-failed'] : otherwise,
   }
 }

@@ -6,6 +6,7 @@ import type {NamedCheck} from '../../../domain/restore-test/check.js'
 import type {Subtree} from '../programs/tar-subtree.js'
 import type {Payload, PayloadForm, ReadFailure} from './payload.js'
 import type {Backup, FileEntry} from '../state/catalog-records.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /**
  * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead
@@ -120,7 +121,7 @@ export interface MissingFiles {
   /** Number of existing files whose size, modification time or type differs from the backup. */
   readonly differing: number
   /** Describes the requested data that is missing but does not come back, such as a database. */
-  readonly problems: readonly string[]
+  readonly problems: readonly Prose[]
 }
 
 export interface MissingFolder {
@@ -156,7 +157,7 @@ export interface RestorePlan {
   readonly preview: object
   /** The steps of the restore, as text to display. */
   readonly text: string
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /** Set if the request has `missing`. */
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
@@ -218,7 +219,7 @@ export interface RestoreContext {
 /** The result of a restore. Each service type adds its own fields for scripts, as plain JSON. */
 export interface RestoreResult {
   /** A summary for the user of what was restored and where. */
-  readonly summary: string
+  readonly summary: Prose
   /** ID and ISO 8601 time of the restored backup. A Proxmox restore has the time in `source`. */
   readonly backup?: string
   readonly time?: string
@@ -233,7 +234,7 @@ export interface RestoreResult {
   readonly path?: string
   /** The files that came back, if the request had `missing`. */
   readonly missing?: MissingFiles
-  readonly undoCommand?: string
+  readonly undoCommand?: Prose
   /** ID of the in-place restore that this one has undone. */
   readonly undone?: string
   /** The restored guest. */
@@ -242,7 +243,7 @@ export interface RestoreResult {
   readonly node?: string
   /** The settings in which the restored guest differs from its backup. */
   readonly differences?: readonly Difference[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */

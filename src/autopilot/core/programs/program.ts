@@ -7,6 +7,7 @@ import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulatio
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.js'
+import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
@@ -445,12 +446,13 @@ export function failureOfProgram(
   if (refusal !== undefined) return refusal
   if (code !== undefined && accepted.includes(code)) return undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
+  const onHost = host === undefined ? runOn('this-computer') : runOn('host', host.destination)
   if (notFound || (host !== undefined && code === 127)) {
     return failure(
       'not-supported',
       `program ${host === undefined || code === 127 ? command : 'ssh'} not found${where}`,
       {
-        hint: `Install it, e.g. apt install ${command}`,
+        hint: prose`Install it, e.g. ${onHost`apt install ${command}`}`,
       },
     )
   }
@@ -468,7 +470,7 @@ export function failureOfProgram(
   const last = trimmedLines(stderr).slice(-3).join('; ')
   if (host !== undefined && code === SSH_FAILED) {
     return failure('unreachable', `cannot connect to ${host.destination}: ${last}`, {
-      hint: `This command must work without a password: ssh ${host.destination} true`,
+      hint: prose`This command must work without a password: ${runOn('this-computer')`ssh ${host.destination} true`}`,
     })
   }
 
@@ -478,12 +480,13 @@ export function failureOfProgram(
   if (host !== undefined && GATE_MISSING.test(last))
     return failure(
       'permission',
-      `the autopilot's SSH access to ${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
+      `the autopilot's SSH access to ${host.destination} was not set up by the last deployment`,
+      {hint: prose`Run: ${homelab`autopilot deploy`}`},
     )
 
   if (DOCKER_DOWN.test(last)) {
     return failure('unreachable', `${command}${where} failed: ${last}`, {
-      hint: `Start Docker${where}, e.g. systemctl start docker`,
+      hint: prose`Start Docker${where}, e.g. ${onHost`systemctl start docker`}`,
       details: {dockerHost: addressOf(host)},
     })
   }

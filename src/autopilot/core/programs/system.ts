@@ -1,21 +1,22 @@
 /** What the autopilot needs from the machine that makes its backups. */
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Programs, RemoteHost} from './program.js'
 
 /** The kinds of work that need Linux: why a command is refused, and where to run it instead. */
 const LINUX_WORK = {
   backup: {
     reason: 'the autopilot backs up and schedules only on Linux',
-    hint: 'Run the autopilot in a container on your cluster: homelab autopilot init, then homelab autopilot deploy. After that, add files on Linux hosts with "add folder --host"',
+    hint: prose`Run the autopilot in a container on your cluster: ${homelab`autopilot init`}, then ${homelab`autopilot deploy`}. After that, add files on Linux hosts with "add folder --host"`,
   },
   recovery: {
     reason: 'a recovery runs only on Linux',
-    hint: 'Install homelab on a Linux machine, such as the new Proxmox VE node or a VM, and run this command there with the recovery kit and the backups. To restore single guests from here: homelab proxmox backup restore --help',
+    hint: prose`Install homelab on a Linux machine, such as the new Proxmox VE node or a VM, and run this command there with the recovery kit and the backups. To restore single guests from here: ${homelab`proxmox backup restore --help`}`,
   },
   restore: {
     reason: 'the autopilot restores this service only on Linux',
-    hint: 'Run this command on the Linux machine that makes the backups. If that machine is lost, run "homelab autopilot recover" on another one, such as a Proxmox VE node or a VM',
+    hint: prose`Run this command on the Linux machine that makes the backups. If that machine is lost, run this on another one, such as a Proxmox VE node or a VM: ${homelab`autopilot recover`}`,
   },
 }
 
@@ -35,7 +36,7 @@ export async function checkThisMachine(platform: NodeJS.Platform, programs: Prog
   if (isLinux.isErr()) return isLinux
   return (await checkTar(programs)).mapErr((failed) => ({
     ...failed,
-    hint: `${failed.hint}. To run the autopilot on your cluster instead: homelab autopilot deploy`,
+    hint: prose`${failed.hint}. To run the autopilot on your cluster instead: ${homelab`autopilot deploy`}`,
   }))
 }
 

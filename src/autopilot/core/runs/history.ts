@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import type {StepOutcome} from '../settings/run.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
 import {updatesText} from '../settings/update.js'
 
@@ -60,7 +61,7 @@ export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
 export function runSteps(state: AutopilotState, run: string): Result<StepRow[], Failure> {
   const steps = state.steps(run)
   if (steps.length === 0)
-    return fail('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'})
+    return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
   return ok(steps.map((step) => stepRow(step)))
 }
 
@@ -75,7 +76,8 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
     value === undefined ? undefined : new Date(value).toISOString()
   // For an update, show what was installed instead of the ID of the pre-update backup.
   const backup = result?.updates === undefined ? result?.backup : undefined
-  const summary = backup ?? result?.message ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
+  const summary =
+    backup ?? result?.message?.toString() ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
   return {
     service,
     outcome: outcome ?? state,

@@ -10,9 +10,10 @@ import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../../domain/text/lines.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {nextStep, splitAdvice} from '../alert.js'
+import {alertAdvice, nextStep} from '../alert.js'
 import {causeOfStep, reportedOutage} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
 
@@ -31,7 +32,7 @@ export interface RunOptions {
   /** Called with a description of the current phase, for the progress display. */
   readonly onPhase?: (text: string) => void
   /** Called with a message that the user should see immediately. */
-  readonly onNote?: (text: string) => void
+  readonly onNote?: (text: Prose) => void
 }
 
 export interface RunResult<T> {
@@ -43,8 +44,8 @@ export interface RunResult<T> {
  * The alert to send when a job has finished for one service. The service's name and any suggested fix are added later.
  */
 export type Notice =
-  | {readonly event: GoodNewsEvent; readonly text: string}
-  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'details' | 'hint' | 'message'>}
+  | {readonly event: GoodNewsEvent; readonly text: Prose}
+  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
 
 /**
  * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
@@ -129,7 +130,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   async resume(run: string, options: Options): Promise<Result<RunResult<ResultOf<Kind>>, Failure>> {
     const steps = this.autopilot.state.steps(run)
     if (steps.length === 0)
-      return fail('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'})
+      return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
     const expired = options.isScheduled === true && this.isTooLate?.(run) ? missedIn(steps) : []
     const open = steps.filter((step) => isOpen(step) && !expired.includes(step)).map(({service}) => service)
     const targets = this.targets(open)
@@ -209,7 +210,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     if (missedIn(steps).length === 0) return
-    const retry = nextStep('To retry', 'autopilot', 'resume', run)
+    const retry = nextStep('To retry', homelab`autopilot resume ${run}`)
     const willRetry = isScheduled && !this.isTooLate?.(run)
     const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'
     const causes = new Map<string, Step[]>()
@@ -232,7 +233,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       } else {
         const next = willRetry ? `The autopilot keeps retrying until ${limit}` : retry
         // Use the same alert text for every service, so that their notifications are merged into one.
-        const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
+        const failed = failure('unreachable', String(message), {hint: joinProse([hint, next].filter(Boolean), '\n')})
         for (const name of names) this.notifyMissed(run, name, failed)
       }
 
@@ -262,17 +263,14 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   private queueAlert(run: string, name: string, notice: Notice): void {
     const {outbox} = this.autopilot
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
-    const {details, hint = '', message} = notice.failure
-    const trusted = [`homelab autopilot resume ${run}`]
-    const notices = details?.['notices']
-    if (Array.isArray(notices)) trusted.push(`homelab autopilot ack ${notices.join(' ')}`)
-    const {explanations, step} = splitAdvice(hint, trusted)
+    const {hint = '', message} = notice.failure
+    const {explanations, step} = alertAdvice(hint)
     outbox.queue({
       event: notice.event,
       name,
       ...causeOfStep(this.autopilot, this.autopilot.state.step(run, name)),
       body: [message, ...explanations].join('\n'),
-      nextStep: step ?? nextStep('To see more', 'autopilot', 'runs', run),
+      nextStep: step ?? nextStep('To see more', homelab`autopilot runs ${run}`),
     })
   }
 
@@ -375,12 +373,15 @@ export abstract class ServiceRuns<Kind extends RunKind, Options extends RunOptio
 }
 
 /** Returns the message of a failure together with its hint. */
-export function failureText({hint, message}: Failure): string {
-  return hint === undefined ? message : `${message}\n${hint}`
+export function failureText({hint, message}: Failure): Prose {
+  return hint === undefined ? message : prose`${message}\n${hint}`
 }
 
 /** Adds a failure to the progress of a step, and removes the fields of an earlier attempt's failure. */
-function withFailure(progress: StepFailure | undefined, {details = {}, hint, kind, message}: Failure): StepFailure {
+function withFailure(
+  progress: Omit<StepFailure, 'message'> | undefined,
+  {details = {}, hint, kind, message}: Failure,
+): StepFailure {
   const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
   const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
   const mayBeStale = kind === 'locked' && details['heldBy'] === undefined

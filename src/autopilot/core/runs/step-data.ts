@@ -1,4 +1,5 @@
 import type {FailureKind} from '../../../domain/failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /**
  * The data that each kind of run records for its steps. The file that implements a kind adds its entry with
@@ -16,7 +17,7 @@ export type ResultOf<Kind extends keyof RunData> = RunData[Kind]['result']
 export interface StepFailure {
   readonly kind?: FailureKind
   readonly message?: string
-  readonly hint?: string
+  readonly hint?: Prose
   /** A code for the cause, such as `storage-inactive`. */
   readonly reason?: string
   /** The node, storage or required service that caused the failure. */

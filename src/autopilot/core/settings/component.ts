@@ -1,4 +1,5 @@
 import type {DatabaseSummary} from './database.js'
+import {prose, type Prose} from '../../../domain/text/advice.js'
 
 /** A volume or bind mount of one service in a Compose file. */
 export interface ComposeMount {
@@ -52,11 +53,11 @@ export interface Component {
    */
   readonly problem?: string
   /** Advice for the user on how to get this disk, path or database backed up correctly. */
-  readonly remedy?: string
+  readonly remedy?: Prose
 }
 
 /** Returns a sentence that explains why a disk, volume, path or database is not in a backup, and how to include it. */
-export function leftOutText({leftOut = '', name, remedy}: Component): string {
+export function leftOutText({leftOut = '', name, remedy}: Component): Prose {
   const problem = `${name} is not in the backup: ${leftOut}`
-  return remedy === undefined ? problem : `${problem}. To include it: ${remedy}`
+  return remedy === undefined ? problem : prose`${problem}. To include it: ${remedy}`
 }

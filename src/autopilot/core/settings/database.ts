@@ -1,6 +1,7 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]
@@ -71,7 +72,7 @@ export interface DatabasePlan {
   readonly container?: string
   /** Why the database cannot be backed up consistently while it is running. The `remedy` field says how to fix that. */
   readonly problem?: string
-  readonly remedy?: string
+  readonly remedy?: Prose
   /**
    * Set if the database can only be backed up safely while its service is paused or stopped, using the `consistency`
    * setting.

@@ -1,5 +1,6 @@
 import {defined} from '../../../domain/defined.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {Dependent} from './health-check.js'
 
 /** A disaster recovery drill, such as for the loss of a node. Its steps are restores and manual tasks. */
@@ -41,7 +42,7 @@ export function drillProblems(
     readonly services: readonly {readonly name: string; readonly backup: boolean}[]
   },
   areAll = true,
-): {readonly path: readonly PropertyKey[]; readonly message: string; readonly remedy: string}[] {
+): {readonly path: readonly PropertyKey[]; readonly message: string; readonly remedy: Prose}[] {
   const stored = new Set(services.filter(({backup}) => backup).map(({name}) => name))
   return drills.flatMap(({name, steps}, index) => [
     ...(drills.findIndex((drill) => drill.name === name) === index
@@ -88,7 +89,7 @@ interface DrillRow {
   /** The note that the user entered for the step, or the error if the step failed. */
   readonly finding?: string
   /** How to fix the failure of this step. */
-  readonly hint?: string
+  readonly hint?: Prose
 }
 
 export interface DrillReport {
@@ -148,7 +149,9 @@ export function drillText(report: DrillReport, time: string): string {
 function nextSteps(steps: readonly DrillRow[]): string[] {
   const lines = steps.flatMap(({hint, step}) => {
     if (!hint) return []
-    const block = hint.split(/[\n\r]+/).map((line) => `    ${line}`)
+    const block = String(hint)
+      .split(/[\n\r]+/)
+      .map((line) => `    ${line}`)
     return ['', `### ${escaped(step)}`, '', ...block]
   })
   return lines.length === 0 ? [] : ['', '## Next steps', ...lines]

@@ -5,6 +5,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {findGuestsByName, guestLabel, topicOf, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
 export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'>
@@ -94,7 +95,7 @@ export function withNamesake(failed: Failure, guests: readonly KnownGuest[], ser
   const living = guests.find(({isGone, name}) => !isGone && name === deleted.name)
   if (living === undefined) return failed
   const note = `The service ${service} is a deleted guest. For ${guestLabel(living)}, use the name ${living.listedAs ?? living.service}`
-  return {...failed, hint: failed.hint === undefined ? note : `${note}. ${failed.hint}`}
+  return {...failed, hint: failed.hint === undefined ? note : prose`${note}. ${failed.hint}`}
 }
 
 /**

@@ -1,4 +1,5 @@
 import type {ServiceSettings} from './settings.js'
+import {prose, type Prose} from '../../../domain/text/advice.js'
 
 /** A feature that the host of a service does not support, for example because of its license. */
 export interface Limitation {
@@ -8,7 +9,7 @@ export interface Limitation {
    * snapshots`.
    */
   readonly text: string
-  readonly remedy?: string
+  readonly remedy?: Prose
 }
 
 /** True if a limitation of the host blocks the service's backups or updates. An untestable service is only a warning. */
@@ -18,6 +19,6 @@ export function blocksJob({feature}: Limitation, service: ServiceSettings): bool
 }
 
 /** Formats a missing feature of a host and its suggested fix as one message. */
-export function limitationText({remedy, text}: Limitation): string {
-  return remedy === undefined ? text : `${text}. ${remedy}`
+export function limitationText({remedy, text}: Limitation): Prose {
+  return remedy === undefined ? text : prose`${text}. ${remedy}`
 }

@@ -2,6 +2,7 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
 import {utcText} from '../../../domain/time/zone.js'
+import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 
 /** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
 export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const
@@ -12,10 +13,9 @@ const SEVERITIES = ['critical', 'warning', 'info'] as const
 export type Severity = (typeof SEVERITIES)[number]
 
 /**
- * The last line of an alert, which suggests one `homelab` command and says what it is for. Create it with `nextStep` or
- * `splitAdvice`.
+ * The last line of an alert, which suggests one `homelab` command and says what it is for. Create it with `nextStep`.
  */
-export type NextStep = string & {readonly brand: 'NextStep'}
+export type NextStep = Advice
 
 interface EventKind {
   /** The default severity of alerts with this event. */
@@ -59,8 +59,7 @@ export const EVENTS = {
 } as const satisfies Readonly<Record<string, EventKind>>
 
 /** The warning for a config file without a notification channel. */
-export const NO_CHANNEL =
-  'no alerts are sent, because the config file has no notification channel. To add one: homelab autopilot add alert'
+export const NO_CHANNEL = prose`no alerts are sent, because the config file has no notification channel. To add one: ${homelab`autopilot add alert`}`
 
 export type NotificationEvent = keyof typeof EVENTS
 export type GoodNewsEvent = {

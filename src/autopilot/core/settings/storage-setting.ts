@@ -1,4 +1,5 @@
 import type {BackupSettings, ServiceSettings} from './settings.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /** A key of the config file that names the Proxmox storage for guest backups. */
 export interface StorageSetting {
@@ -34,6 +35,6 @@ export function fallbackSetting({fallbackStorage: storage}: BackupSettings): Sto
 }
 
 /** Returns the texts of a failure or finding about a key whose storage is gone. */
-export function removedStorage({edit, key, storage}: StorageSetting): {message: string; hint: string} {
+export function removedStorage({edit, key, storage}: StorageSetting): {message: string; hint: Prose} {
   return {message: `${key} names the storage ${storage}, which does not exist`, hint: edit}
 }

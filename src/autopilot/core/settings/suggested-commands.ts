@@ -1,32 +1,32 @@
-import {shellWord} from '../../../domain/text/shell-words.js'
-import {ADD_STORAGE} from './target.js'
+import {mapCommands, type Prose} from '../../../domain/text/advice.js'
+import type {Token} from '../../../domain/text/command-line.js'
+
+const NEEDS_NO_FILE = new Set<Token>(['recover', 'schema'])
+const NEVER_LOCAL = new Set<Token>(['deploy', 'init', 'install', 'serve'])
 
 /**
- * Matches a `homelab autopilot` command that a message suggests, as in "To retry: homelab autopilot resume". The match
- * ends with the sentence or line. Commands that need no config file are not matched.
+ * Adds `--local` to a suggested command, so that it is not forwarded to the deployed autopilot. A command that starts a
+ * daemon never gets it, or the user could end up with two daemons.
  */
-const SUGGESTED = /(?<=[:;] )homelab autopilot (?!(?:init|recover|schema)\b).+?(?=[.;,](?: |$)|$)/gm
-/**
- * Matches the commands that start a daemon. Never suggest them with `--local`, or the user could end up with two
- * daemons.
- */
-const STARTS_DAEMON = /^homelab autopilot (?:deploy|install|serve)\b/
-
-/**
- * Adds `--local` to the commands that a message suggests. They then run on this machine, instead of being forwarded to
- * the host on which the autopilot is deployed.
- */
-export function withLocalFlag(text: string): string {
-  return text.replaceAll(SUGGESTED, (command) =>
-    command.includes(' --local') || STARTS_DAEMON.test(command) ? command : `${command} --local`,
-  )
+export function withLocalFlag(words: readonly Token[]): readonly Token[] {
+  return NEVER_LOCAL.has(words[2] ?? '') ? words : withFlag(words, '--local')
 }
 
-/** Adds `--file` to the commands that a text suggests, so that they use the same config file when they are pasted. */
-export function withConfigFile(text: string, file: string | undefined): string {
-  if (file === undefined) return text
-  const withFlag = (command: string) =>
-    command.includes(' --file ') ? command : `${command} --file ${shellWord(file)}`
-  // Unlike other hints that suggest `init`, the one for a missing storage is about the existing config file.
-  return text.replaceAll(SUGGESTED, withFlag).replaceAll(new RegExp(`${ADD_STORAGE}(?! --file )`, 'g'), withFlag)
+/** Adds `--file` to a suggested command, so that it uses the same config file when it is pasted. */
+export function withConfigFile(words: readonly Token[], file: string | undefined): readonly Token[] {
+  return file === undefined ? words : withFlag(words, '--file', file)
+}
+
+/** Applies `withConfigFile` to each command of a text, for alerts and the dashboard. */
+export function forConfigFile(text: Prose, file: string | undefined): Prose {
+  if (typeof text === 'string') return text
+  return mapCommands(text, (line) => ({...line, commands: line.commands.map((words) => withConfigFile(words, file))}))
+}
+
+function withFlag(words: readonly Token[], flag: string, ...values: readonly string[]): readonly Token[] {
+  const [program, topic, command = ''] = words
+  if (program !== 'homelab' || topic !== 'autopilot' || NEEDS_NO_FILE.has(command) || words.includes(flag)) return words
+  // What follows a pipe or a redirection is not ours.
+  const end = words.findIndex((word) => typeof word !== 'string' && /^[|>]/.test(word.syntax))
+  return words.toSpliced(end === -1 ? words.length : end, 0, flag, ...values)
 }

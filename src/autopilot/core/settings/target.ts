@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
 /** Name of the primary backup destination, which is configured in the `backup` section of the config file. */
@@ -143,4 +144,4 @@ export function lacksStorage({details}: Failure): boolean {
 }
 
 /** The hint for a Proxmox storage that the config file describes, but the cluster lacks. */
-export const ADD_STORAGE = 'To add the storage: homelab autopilot init'
+export const ADD_STORAGE = prose`To add the storage: ${homelab`autopilot init`}`

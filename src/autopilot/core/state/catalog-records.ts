@@ -1,6 +1,7 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import type {Finding} from '../../../domain/finding.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
@@ -198,10 +199,12 @@ export interface FindingDraft extends Finding<FindingCode> {
   /**
    * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.
    */
-  readonly advice: string
+  readonly advice: Prose
   readonly holds?: readonly Hold[]
   /** How the user can declare the cause intended. Absent if no setting can. */
   readonly ignore?: IgnoreRule
+  /** How many files of a folder were affected, and how. Absent in receipts, and in records of 0.6.0 and earlier. */
+  readonly loss?: {readonly files: number; readonly how: 'deleted or overwritten' | 'lost' | 'overwritten'}
   /** Set for the code `audit`. */
   readonly audit?: AuditDetails
 }
@@ -251,11 +254,12 @@ export interface StoredFinding extends FindingDraft {
 /** A finding as receipts and the state database spell it. Receipts are signed, so these names cannot change. */
 export interface FindingRecord extends Omit<StoredFinding, 'advice' | 'code'> {
   readonly kind: FindingCode
-  readonly nextStep: string
+  readonly nextStep: Prose
 }
 
-export function toRecord({advice, code, ...rest}: StoredFinding): FindingRecord {
-  return {...rest, kind: code, nextStep: advice}
+/** Returns a finding for a receipt, which holds plain text and no `loss`. */
+export function toRecord({advice, code, loss: _, ...rest}: StoredFinding): FindingRecord {
+  return {...rest, kind: code, nextStep: String(advice)}
 }
 
 export function fromRecord({kind, nextStep, ...rest}: FindingRecord): StoredFinding {

@@ -13,6 +13,7 @@ import {
   type Replica,
   type StoredHistory,
 } from './catalog-records.js'
+import {withAdvice, withStoredAdvice} from './stored-advice.js'
 
 /**
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
@@ -248,7 +249,7 @@ export class Catalog {
     return this.database
       .all(sql, service ?? null)
       .flatMap((row) => parseJson<FindingRecord>(row['finding']) ?? [])
-      .map(fromRecord)
+      .map((record) => fromRecord(withAdvice(record)))
       .sort((a, b) => a.openedAt - b.openedAt)
   }
 
@@ -257,8 +258,9 @@ export class Catalog {
   }
 
   saveFinding(finding: StoredFinding): void {
-    const {id, service} = finding
-    this.database.put('findings', {service, id, finding: JSON.stringify(toRecord(finding))})
+    const {advice, id, loss, service} = finding
+    const record = withStoredAdvice({...toRecord(finding), nextStep: advice, loss})
+    this.database.put('findings', {service, id, finding: JSON.stringify(record)})
   }
 
   forgetFinding({id, service}: StoredFinding): void {

@@ -3,6 +3,7 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseJson, type Database} from './database.js'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
@@ -119,7 +120,7 @@ function alreadyRunning({dashboard, processId}: RunningDaemon): Result<never, Fa
   const url = dashboard?.urls[0]
   const identity = url === undefined ? `process ${processId}` : `process ${processId}, dashboard at ${url}`
   return fail('conflict', `the autopilot daemon is already running (${identity})`, {
-    hint: 'Stop that daemon before you start another. To log in to its dashboard: homelab autopilot dashboard',
+    hint: prose`Stop that daemon before you start another. To log in to its dashboard: ${homelab`autopilot dashboard`}`,
     details: {processId, url},
   })
 }

@@ -9,6 +9,8 @@ import {
 import {defined} from '../../../domain/defined.js'
 import {parseList, type Database, type Row} from './database.js'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
+import type {Prose} from '../../../domain/text/advice.js'
+import {withAdvice, withStoredAdvice} from './stored-advice.js'
 
 export interface StoredNotification extends Notification {
   readonly channel: string
@@ -42,7 +44,7 @@ export interface SubjectChange {
   readonly effect?: string
   /** The alert severity, if it differs from the default for this event type. */
   readonly severity?: Severity
-  readonly nextStep?: string
+  readonly nextStep?: Prose
   /** The keys of the subjects that would explain the problem, such as `health node pve2`. */
   readonly causes?: readonly string[]
   /** Set if the problem outlasts its cause until the next scheduled backup or test. */
@@ -112,7 +114,7 @@ export class Messages {
    * @param isSettled true if no notifications about it remain to be sent
    */
   putSubject({key, name, turns}: Subject, isSettled = false): void {
-    const kept = JSON.stringify(turns.slice(-MAX_TURNS))
+    const kept = JSON.stringify(turns.slice(-MAX_TURNS).map(withStoredAdvice))
     this.database.put('subjects', {key, name, turns: kept, is_settled: Number(isSettled)})
   }
 
@@ -276,7 +278,7 @@ export class Messages {
 }
 
 function subjectOf({key, name, turns}: Row): Subject {
-  return {key: String(key), name: String(name), turns: parseList<SubjectChange>(turns)}
+  return {key: String(key), name: String(name), turns: parseList<SubjectChange>(turns).map(withAdvice)}
 }
 
 function notificationOf(row: Row): StoredNotification {

@@ -6,12 +6,14 @@ import type {StepData, StepFailure} from '../runs/step-data.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../../domain/time/clock.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {Messages} from './messages.js'
 import {renameRecords} from './rename.js'
 import type {ValueStore} from './stored-value.js'
+import {withAdvice, withStoredAdvice} from './stored-advice.js'
 
 /** The phase that a backup adds to its step before it pauses a service. */
 export const PAUSE_PHASE = 'copying changing files during a pause, then uploading'
@@ -411,7 +413,7 @@ export class AutopilotState implements ValueStore {
   setProgress(run: string, service: string, progress: object): void {
     this.database.run(
       'update steps set result = ? where run = ? and service = ?',
-      JSON.stringify(progress),
+      JSON.stringify(withStoredAdvice(progress)),
       run,
       service,
     )
@@ -422,7 +424,7 @@ export class AutopilotState implements ValueStore {
     this.database.run(
       "update steps set state = 'done', outcome = ?, result = ?, ended_at = ? where run = ? and service = ?",
       outcome,
-      JSON.stringify(result),
+      JSON.stringify(withStoredAdvice(result)),
       this.now(),
       run,
       service,
@@ -521,7 +523,7 @@ export class AutopilotState implements ValueStore {
     if (lock !== undefined && isAlive(String(lock['holder']))) {
       const [pid] = String(lock['holder']).split(' ')
       return fail('locked', `a run of ${service} is in progress: ${String(lock['run'])} (process ${pid})`, {
-        hint: `To see that run: homelab autopilot runs ${String(lock['run'])}`,
+        hint: prose`To see that run: ${homelab`autopilot runs ${String(lock['run'])}`}`,
         details: {service, run: lock['run'], processId: Number(pid)},
       })
     }
@@ -568,7 +570,7 @@ function stepOf<Kind extends RunKind>(row: Row): Step<Kind> {
       startedAt: numberIn(row['started_at']),
       endedAt: numberIn(row['ended_at']),
     }),
-    ...(result !== undefined && {result}),
+    ...(result !== undefined && {result: withAdvice(result)}),
   }
 }
 

@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -162,7 +163,9 @@ function fileNeed(autopilot: Autopilot, service: ServiceSettings, isQuick: boole
     const need = recordedNeed(autopilot, service, sizeBytes)
     const {name} = service
     return need === undefined
-      ? fail('not-found', `${name} has no backup yet`, {hint: `To make one: homelab autopilot backup run ${name}`})
+      ? fail('not-found', `${name} has no backup yet`, {
+          hint: prose`To make one: ${homelab`autopilot backup run ${name}`}`,
+        })
       : ok(need)
   })
 }

@@ -29,6 +29,7 @@ import {
   storageOf,
   type StorageContext,
 } from './volumes.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /** The Proxmox storage and VMID under which a service's backups should be found. */
 interface Location {
@@ -241,7 +242,7 @@ function checkVisible(
       'permission',
       `the deployed autopilot is not allowed to list the backups of VMID ${vmid} on ${storage}`,
       {
-        hint: `${DEPLOY_AGAIN}. If ${service.name} was deleted, restore it with --local`,
+        hint: prose`${DEPLOY_AGAIN}. If ${service.name} was deleted, restore it with --local`,
       },
     )
   })

@@ -6,6 +6,7 @@ import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseChecksum, type Filter} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
@@ -142,7 +143,7 @@ export function listFiles(
       'not-supported',
       `${receipt.id} is on a Proxmox Backup Server, which does not store backups as archive files`,
       {
-        hint: `To browse the backup: homelab proxmox backup files ${receipt.id}`,
+        hint: prose`To browse the backup: ${homelab`proxmox backup files ${receipt.id}`}`,
       },
     )
   }

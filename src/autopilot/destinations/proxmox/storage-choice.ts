@@ -2,7 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {ADD_STORAGE, NO_STORAGE} from '../../core/settings/target.js'
@@ -65,7 +65,7 @@ function withoutTrailingSlash(path: number | string | undefined): string {
 
 function noServer({datastore, server}: {readonly server: string; readonly datastore: string}): Failure {
   return failure('config-invalid', `the cluster has no storage for datastore ${datastore} on ${server}`, {
-    hint: `Add the storage: homelab proxmox storage add pbs pbs --server ${shellWord(server)} --datastore ${shellWord(datastore)} --username USER@pbs`,
+    hint: prose`Add the storage: ${homelab`proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`}`,
   })
 }
 

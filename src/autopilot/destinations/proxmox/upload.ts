@@ -4,6 +4,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
@@ -95,7 +96,7 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
 function checkOriginal({pve, service}: StorageContext, guest: Guest, original: string): ResultAsync<void, Failure> {
   if (parseBackupVolume(original)?.vmid === guest.vmid) return checkNotReplaced(pve, service, guest, original)
   return failAsync('conflict', `cannot copy ${original}: it is not a backup of ${guestLabel(guest)}`, {
-    hint: `Make a new backup first: homelab autopilot backup run ${service.name}`,
+    hint: prose`Make a new backup first: ${homelab`autopilot backup run ${service.name}`}`,
   })
 }
 
@@ -127,14 +128,14 @@ function dumpOnce(
       if (volume !== undefined) return ok({volume, warnings: attempts === 0 ? laterWarnings : warnings})
       if (attempts === MAX_ATTEMPTS) {
         return fail('task-failed', `storage ${storage} has no new backup of ${guestLabel(guest)}`, {
-          hint: `To list the tasks of the guest: homelab proxmox task list --guest ${guest.vmid}`,
+          hint: prose`To list the tasks of the guest: ${homelab`proxmox task list --guest ${guest.vmid}`}`,
           details: {vmid: guest.vmid, storage},
         })
       }
 
       if (!(await reads.mayKeepAll(storage))) PROTECTED_RUN.set(autopilot.state, context.name, run)
       const made = yield* await pve.service(BackupRunService).run(guest, request, waitOptions)
-      warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? [])] : []
+      warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? []).map(String)] : []
     }
   })
 }

@@ -2,6 +2,7 @@ import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Damage} from '../../core/state/catalog-records.js'
 import {RESTIC_REPAIR_STEPS} from '../../backup/findings.js'
 import {checkSlices, readChanged} from './checks.js'
@@ -243,7 +244,7 @@ export function deletedSnapshotDamage(id: string): Damage {
 
 function damagedWrite(repository: string): Failure {
   return failure('check-failed', `the data just written to ${repository} is damaged`, {
-    hint: 'The disk may be failing. To check the repository: homelab autopilot backup verify',
+    hint: prose`The disk may be failing. To check the repository: ${homelab`autopilot backup verify`}`,
   })
 }
 

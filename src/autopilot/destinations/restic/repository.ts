@@ -12,6 +12,7 @@ import {NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from '.
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000
@@ -215,7 +216,7 @@ export class Repository {
         ? 'there is no repository at the configured address'
         : 'a different repository is now at the configured address'
     return failure('refused', `the repository with the earlier backups is gone: ${reason}`, {
-      hint: `Check whether the backup disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
+      hint: prose`Check whether the backup disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
   }

@@ -6,6 +6,7 @@ import type {Database} from './engine.js'
 import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
 import type {Shell} from './shell.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
 /**
@@ -79,7 +80,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
   }).mapErr((failed) =>
     failed.message.endsWith('sqlite3 is not installed')
       ? failure('not-supported', 'sqlite3 is not installed', {
-          hint: 'Install sqlite3 on the host of the service: apt install sqlite3',
+          hint: prose`Install sqlite3 on the host of the service: ${runOn('host')`apt install sqlite3`}`,
         })
       : failed,
   )

@@ -1,4 +1,5 @@
 import type {Failure} from '../../../domain/failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {CaptureMethod} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Writer} from './containers.js'
@@ -17,7 +18,7 @@ export interface Stage {
 
 interface CaptureProblem {
   readonly problem: string
-  readonly remedy: string
+  readonly remedy: Prose
 }
 
 /** The result of capturing one database for a backup. */
@@ -36,7 +37,7 @@ export interface DatabaseCapture {
 }
 
 /** Returns advice for the user when a running database could not be backed up consistently. */
-export function remedyFor(service: ServiceSettings, writers: readonly Writer[], obstacle: Failure | undefined): string {
+export function remedyFor(service: ServiceSettings, writers: readonly Writer[], obstacle: Failure | undefined): Prose {
   if (obstacle?.hint !== undefined) return obstacle.hint
   if (needsConsistency(service, writers)) return `Set "consistency: pause" for ${service.name} in the config file`
   if (obstacle !== undefined) return 'Fix the cause, or add the database to the exclude setting'

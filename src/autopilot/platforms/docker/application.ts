@@ -5,6 +5,7 @@ import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {ComposeInvocation, Container} from './compose/types.js'
 import {locateProject, membersOf, renderProject, type ComposeProject} from './compose/project.js'
 import {inspectContainers, parseDockerJson} from './containers.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** The settings of a Docker service. It has either `compose` or `container`. */
 export interface DockerService {
@@ -66,7 +67,7 @@ export async function readApplication(
       const containers = all.filter(({name}) => name === container)
       if (containers.length > 0) return ok({host, containers})
       return fail('not-found', `container ${container} not found`, {
-        hint: 'In the config file, set container to a name from docker ps --all, or restore the service with autopilot restore --in-place',
+        hint: prose`In the config file, set container to a name from ${runOn('host')`docker ps --all`}, or restore the service with autopilot restore --in-place`,
       })
     }
 

@@ -2,6 +2,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {described, optional, titled} from '../../../domain/described.js'
 import {failAsync} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {ConfigProblem} from '../../../config/problem.js'
 import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from './settings.js'
 import {SECRET_SOURCES, secretKeys, text, certificateFingerprint} from '../../core/settings/fields.js'
@@ -90,7 +91,9 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
         ? `the esxi_host setting of ${service.name} is missing`
         : `the esxi_host setting of ${service.name} is ${service.esxi_host}, which is not in esxi_hosts`
     const remedy =
-      names.length === 0 ? 'to add the host: homelab autopilot init --host esxi:ADDRESS' : `use ${names.join(' or ')}`
+      names.length === 0
+        ? prose`to add the host: ${homelab`autopilot init --host esxi:ADDRESS`}`
+        : `use ${names.join(' or ')}`
     problems.push({message, remedy})
   }
 

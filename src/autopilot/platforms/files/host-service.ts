@@ -6,6 +6,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {checkPaths, locate, withLinkTargets} from './paths.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
 import {fileSettings} from './settings.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** The configuration files needed to replace a Proxmox VE node with a fresh installation. */
 const NODE_PATHS = ['/etc/pve', '/etc/network/interfaces', '/etc/hosts', '/etc/hostname']
@@ -38,7 +39,7 @@ export const host: ServiceKind = {
         'not-supported',
         `cannot restore ${service.name} in place: the running Proxmox VE node is using these files`,
         {
-          hint: `Use --to DIR, and copy what you need. To replace all of /etc/pve: systemctl stop pve-cluster, copy ${DATABASE}, and restart the node`,
+          hint: prose`Use --to DIR, and copy what you need. To replace all of /etc/pve: ${runOn('node')`systemctl stop pve-cluster`}, copy ${DATABASE}, and restart the node`,
         },
       )
     },

@@ -5,6 +5,7 @@ import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
 
@@ -20,7 +21,7 @@ export interface RestoreSteps {
   /** Stops everything that uses the paths to restore. */
   stop(): ResultAsync<void, Failure>
   /** Starts the restored service with the configuration from its backup. Returns warnings. */
-  start(): ResultAsync<readonly string[], Failure>
+  start(): ResultAsync<readonly Prose[], Failure>
 }
 
 /** What a restore in place would do, as far as that is known without reading the backup. */
@@ -28,7 +29,7 @@ export interface RestorePreview {
   /** The names of the containers that the restore would stop. */
   readonly stopped: readonly string[]
   readonly replaced: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 export interface MountUsage {

@@ -1,9 +1,9 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 
@@ -39,7 +39,7 @@ export function checkDisks(
   return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
     if (unmounted === undefined) return ok()
     return fail('refused', `no disk is mounted on ${unmounted}, although /etc/fstab lists one`, {
-      hint: `To mount it: mount ${shellWord(unmounted)}. If the disk no longer exists, remove it from /etc/fstab`,
+      hint: prose`To mount it: ${runOn('host')`mount ${unmounted}`}. If the disk no longer exists, remove it from /etc/fstab`,
     })
   })
 }

@@ -33,6 +33,7 @@ import {tarOfPart} from './restore-part.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
 import {checkUsualDisks} from './usual-disk.js'
+import {joinProse} from '../../../domain/text/advice.js'
 
 /** The JSON output of a file restore. */
 export interface RestoredFiles extends Report {
@@ -246,7 +247,7 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
       const missing = yield* restoreMissing(context, request)
       const isSame = missing.folders.length + missing.problems.length + missing.differing === 0
       const advice = isSame ? await otherVersionLines(context, request) : []
-      const summary = [`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice].join('\n')
+      const summary = joinProse([`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice], '\n')
       return ok({...result, missing, summary, warnings: missing.problems})
     }
 
@@ -255,11 +256,11 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
       const {lines = [], ...details} = outcome === undefined ? {} : reportOf(outcome, service)
       if (outcome?.isUnchanged) {
         const same = `${service.name}: nothing changed, because ${part?.path ?? 'every file'} already matches the backup ${id}`
-        const summary = [same, ...(await otherVersionLines(context, request))].join('\n')
+        const summary = joinProse([same, ...(await otherVersionLines(context, request))], '\n')
         return ok({...result, ...details, unchanged: true as const, summary})
       }
 
-      return ok({...result, ...details, summary: [done, ...lines].join('\n')})
+      return ok({...result, ...details, summary: joinProse([done, ...lines], '\n')})
     }
 
     const payload = yield* request.open()

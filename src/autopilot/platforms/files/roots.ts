@@ -1,7 +1,7 @@
 import path from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component} from '../../core/settings/component.js'
@@ -102,7 +102,7 @@ export function rootComponents(
         ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
         ...(disk !== undefined && {
           problem: `no disk is mounted ${onMountPoint}, although /etc/fstab has one`,
-          remedy: `mount ${shellWord(disk)}`,
+          remedy: runOn('host')`mount ${disk}`,
         }),
       }
     }
@@ -136,7 +136,7 @@ function checkUnchanged(
       'not-found',
       `cannot back up ${service.name}: ${replaced[0]} was unmounted or replaced during the backup`,
       {
-        hint: `Check whether its disk is mounted. Then run: homelab autopilot backup run ${service.name}`,
+        hint: prose`Check whether its disk is mounted. Then run: ${homelab`autopilot backup run ${service.name}`}`,
       },
     )
   })

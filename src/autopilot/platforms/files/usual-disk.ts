@@ -1,7 +1,6 @@
 /** Keeps a restore from writing below the mount point of a disk that is not mounted, also if /etc/fstab lacks it. */
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
 import {problemOf} from '../../backup/catalog/verdict.js'
 import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
@@ -15,6 +14,7 @@ import {primaryTarget} from '../../core/settings/target.js'
 import type {Context} from './in-place/steps.js'
 import {mountPointsIn} from './in-place/survey.js'
 import {innermost} from './in-place/tree.js'
+import {homelab, inSequence, prose, type Advice} from '../../../domain/text/advice.js'
 
 /** Prints the real paths, and then the mount table. Entering each path first triggers an automount. */
 const LOCATE = `for path; do (cd -- "$path"); printf '%s\\0' "$(readlink -m -- "$path")"; done 2>/dev/null
@@ -62,7 +62,7 @@ export function checkUsualDisks(
     if (found === undefined) return ok()
     const {disk, mountPoint, name} = found
     return fail('refused', `cannot restore ${quotedPath(name)}: its disk is not mounted on ${quotedPath(disk)}`, {
-      hint: `Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,
+      hint: prose`Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,
     })
   })
 }
@@ -94,19 +94,12 @@ export function findMissingDisk(
   })
 }
 
-function overrideCommand(service: string, {backup, inPlace, missing, part}: RestoreRequest): string {
-  const command = [
-    'homelab',
-    'autopilot',
-    'restore',
-    service,
-    '--backup',
-    backup.id,
-    ...(inPlace ? ['--in-place'] : []),
-  ]
+function overrideCommand(service: string, {backup, inPlace, missing, part}: RestoreRequest): Advice {
+  const mode = inPlace ? ['--in-place'] : []
   const paths = missing ?? [part?.path ?? '/']
-  const lines = paths.map((path) =>
-    shellLine([...command, ...(path === '/' ? [] : ['--path', path]), '--allow-other-disk']),
-  )
-  return lines.join(' && ')
+  const [first, ...others] = paths.map((path) => {
+    const selection = path === '/' ? [] : ['--path', path]
+    return homelab`autopilot restore ${service} --backup ${backup.id} ${mode} ${selection} --allow-other-disk`
+  })
+  return inSequence(first!, ...others)
 }

@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Payload, Stream} from '../../core/drivers/payload.js'
 import type {Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
@@ -109,7 +110,7 @@ function checkOff({name}: ServiceSettings, domain: Domain): ResultAsync<void, Fa
     const state = yield* domain.state()
     if (state !== SHUT_OFF)
       return fail('refused', `${action}: the VM is ${state}`, {
-        hint: `Shut the VM down first: homelab autopilot stop ${name}`,
+        hint: prose`Shut the VM down first: ${homelab`autopilot stop ${name}`}`,
       })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
     return fail('refused', `${action}: libvirt has a saved memory state for the VM`, {

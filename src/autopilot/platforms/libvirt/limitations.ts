@@ -17,7 +17,7 @@ export function domainLimitations(domain: Domain): ResultAsync<Limitation[], Fai
     const disks = disksOf(definition)
     const limitations = leftOutOf(definition).map((component): Limitation => ({
       feature: 'restore',
-      text: leftOutText(component),
+      text: String(leftOutText(component)),
     }))
     if (disks.length > 0 && disks.every(({images}) => images.length === 0))
       limitations.push({

@@ -4,6 +4,7 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {configuredName, isSameGuest} from '../../../domain/guest/identity.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
@@ -95,7 +96,7 @@ export function checkNotReplaced(
     if (isSameGuest(guest.type, current, saved)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
-      hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --force`,
+      hint: prose`Correct the VMID in the config file. If it is the same guest under another name: ${homelab`autopilot backup run ${service.name} --force`}`,
       details: {reason: 'guest-replaced'},
     })
   })

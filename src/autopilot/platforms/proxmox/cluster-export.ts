@@ -2,6 +2,7 @@ import {Readable} from 'node:stream'
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Export} from '../../../services/resource/export.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {sinkFailure, type Stream} from '../../core/drivers/payload.js'
@@ -16,7 +17,7 @@ const RESTORED_FILES: ServiceFiles = {
   paths: async () => ok([]),
   checkInPlace: async () =>
     fail('not-supported', 'an export of the cluster cannot be restored in place', {
-      hint: 'Restore it to a folder with --to DIR, then run: homelab proxmox apply -f DIR',
+      hint: prose`Restore it to a folder with --to DIR, then run: ${homelab`proxmox apply -f DIR`}`,
     }),
 }
 

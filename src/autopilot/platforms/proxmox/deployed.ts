@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {deployAllows, type DeployOption, type ServiceSettings} from '../../core/settings/settings.js'
 
@@ -18,7 +19,7 @@ export const DEPLOYED_TAG = 'homelab-autopilot'
  */
 export const TEST_POOL = 'homelab-autopilot-tests'
 export const RESTORE_POOL = 'homelab-autopilot-restores'
-export const DEPLOY_AGAIN = 'Run this again on the machine that deployed the autopilot: homelab autopilot deploy'
+export const DEPLOY_AGAIN = prose`Run this again on the machine that deployed the autopilot: ${homelab`autopilot deploy`}`
 
 /** The name of the API token that `autopilot deploy` creates. */
 export const tokenOf = (container: string): string => `${DEPLOYED_USER}!${container}`
@@ -43,7 +44,7 @@ export async function checkEnabled(
   if (deployAllows(autopilot.settings, option, service) || !(await isDeployed(autopilot))) return ok()
   const message = `the deployed autopilot is not allowed to ${action} ${service.name}: deploy.${option} is off`
   return fail('permission', message, {
-    hint: `To do it once with your own login, add --local. To allow it, set deploy.${option} to true in the config file, then run: homelab autopilot deploy`,
+    hint: prose`To do it once with your own login, add --local. To allow it, set deploy.${option} to true in the config file, then run: ${homelab`autopilot deploy`}`,
     details: {reason: 'not-enabled', setting: `deploy.${option}`},
   })
 }

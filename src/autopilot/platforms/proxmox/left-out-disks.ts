@@ -1,19 +1,19 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {excludedDisks, nodeFolders, withBackup, type ExcludedDisk} from '../../../domain/backup/coverage.js'
+import {excludedDisks, nodeFolders, type ExcludedDisk} from '../../../domain/backup/coverage.js'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import {topicOf, type Guest} from '../../../domain/guest.js'
 import {identityOf, uidOf} from '../../../domain/guest/identity.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {passedThroughControllers} from '../../../services/device/controllers.js'
 import {followingMigration} from '../../../services/lookup/follow-guest.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {defined} from '../../../domain/defined.js'
+import {homelab} from '../../../domain/text/advice.js'
 import type {Component} from '../../core/settings/component.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -53,7 +53,7 @@ export function componentsOf(pve: Pve, guest: Guest): ResultAsync<Component[], F
 }
 
 function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
-  const command = `homelab proxmox ${topicOf(type)}`
+  const topic = topicOf(type)
   const identity = identityOf(type, current).toLowerCase()
   const reasons = new Map(excludedDisks(type, current).map(({key, reason}) => [key, reason]))
   const excludedAfterRestart = new Set(excludedDisks(type, pending).map(({key}) => key))
@@ -64,7 +64,10 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
     .filter(({kind}) => !WITHOUT_DATA.has(kind))
     .map(({key: name, kind}): Component => {
       if (kind === 'unused') {
-        const remedy = `${command} disk attach ${vmid} ${name}${type === 'lxc' ? ' --mount /PATH' : ''}`
+        const remedy =
+          type === 'lxc'
+            ? homelab`proxmox lxc disk attach ${vmid} ${name} --mount /PATH`
+            : homelab`proxmox vm disk attach ${vmid} ${name}`
         return {name, leftOut: 'the disk is detached from the guest', remedy}
       }
 
@@ -75,9 +78,8 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
         return {
           name,
           leftOut: "the disk's backup option takes effect only after the guest restarts",
-          remedy: `${command} reboot ${vmid}`,
+          remedy: homelab`proxmox ${topic} reboot ${vmid}`,
         }
-      const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
-      return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
+      return {name, leftOut: REASONS[reason], remedy: homelab`proxmox ${topic} disk set ${vmid} ${name} --backup`}
     })
 }

@@ -18,6 +18,8 @@ import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {PoolGuard} from '../../../services/storage/pool-guard.js'
 import {readUpid} from '../../../domain/task/upid.js'
+import {OTHER_STORAGE} from '../../../services/backup/plan-restore.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 interface GuestChoice
   extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'testRecord'> {
@@ -70,6 +72,26 @@ export function planGuestRestore(
       ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
     })
   })
+}
+
+/** Replaces the hint of a refusal that advises flags of `proxmox backup restore`, which the autopilot lacks. */
+export function withOwnFlags<F extends Failure>(failed: F): F {
+  // The hint of a restore that has begun says how to get the previous state back.
+  if (failed.details?.['safetyCopy'] !== undefined || !needsOtherFlags(failed)) return failed
+  return {
+    ...failed,
+    hint: prose`For more options, restore the archive directly: ${homelab`proxmox backup restore --help`}`,
+  }
+}
+
+function needsOtherFlags({details = {}, hint, kind}: Failure): boolean {
+  // This hint is put on failures of several kinds.
+  if (hint === OTHER_STORAGE) return true
+  if (kind === 'vmid-conflict') return true
+  // With a VMID, the guest was restored under another name, and the hint renames it.
+  if (kind === 'already-exists') return 'names' in details && !('vmid' in details)
+  if (kind === 'no-capacity') return 'rejected' in details || details['field'] === 'vmids'
+  return details['reason'] === 'address-taken' || details['reason'] === 'storage-not-on-node'
 }
 
 /**

@@ -32,9 +32,8 @@ import {shortBackupId} from '../../backup/catalog/selection.js'
 import {outcomeOf} from '../../core/settings/run.js'
 import {deployAllows, type ServiceSettings} from '../../core/settings/settings.js'
 import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
-import {withOwnFlags} from './hints.js'
 import {checkVmidFree, recoverGuest} from './recover-guest.js'
-import {guestToOverwrite, planGuestRestore, restoreGuest} from './restore-guest.js'
+import {guestToOverwrite, planGuestRestore, restoreGuest, withOwnFlags} from './restore-guest.js'
 import {guestTester} from './sandbox.js'
 import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
 import {taskOptions} from './tasks.js'
@@ -42,6 +41,7 @@ import {nodeShell} from './volume-files.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -52,8 +52,11 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     // A deployed autopilot does not see the tests that ran on the user's machine.
     if (failed.details?.['reason'] === 'no-independent-safety-copy' && (await isDeployed(autopilot))) {
-      const test = `If this is the newest backup, test it first: homelab autopilot backup test ${service.name} --full`
-      return {...failed, hint: `${test}. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`}
+      const test = prose`If this is the newest backup, test it first: ${homelab`autopilot backup test ${service.name} --full`}`
+      return {
+        ...failed,
+        hint: prose`${test}. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`,
+      }
     }
 
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()

@@ -13,6 +13,7 @@ import type {
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {clockOf} from '../../../domain/time/zone.js'
+import {prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -122,7 +123,7 @@ export class GuestUpdates extends Service implements Updater {
           ...failed,
           message: `${service.name} was not updated, because its snapshot failed: ${failed.message}`,
           ...(failed.details?.['reason'] === 'storage-feature' && {
-            hint: `${failed.hint}. To update without a rollback point, set update.snapshot to false`,
+            hint: prose`${failed.hint}. To update without a rollback point, set update.snapshot to false`,
           }),
         }))
     })

@@ -21,6 +21,7 @@ import {
   writeDefinition,
   type Definition,
 } from './definition.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /** Adds support for Unraid's container templates and Compose plugin to the backup and restore of Docker services. */
 export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
@@ -135,7 +136,7 @@ function fromTemplate(definition: Definition): Recreate {
       const recorded = record.containers[0]!
       const {image, mounts, name} = recorded
       const warnings = yield* writeDefinition(server, definition)
-      const withoutUnraid = (reason: string): ResultAsync<string[], Failure> =>
+      const withoutUnraid = (reason: string): ResultAsync<Prose[], Failure> =>
         recreateContainers(record, images, server).map((more) => [
           ...warnings,
           `${name} was created from its saved Docker settings instead of its Unraid template, because ${reason}`,

@@ -1,5 +1,6 @@
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {checkRecreatable} from './containers.js'
 import {duplicatePaths} from './shares.js'
@@ -111,7 +112,7 @@ function serverLimitations(
   const onlyHere: Limitation = {
     feature: 'restore',
     text: 'all backups are stored on the shares of this Unraid server, and would be lost with its array',
-    remedy: 'Add a destination on another machine: homelab autopilot add copy',
+    remedy: prose`Add a destination on another machine: ${homelab`autopilot add copy`}`,
   }
   const isOnlyHere = destinationFolders(service, settings).length === 1 + settings.copies.length
   return readServerState(service.host, programs).map(() => (isOnlyHere ? [onlyHere] : []))

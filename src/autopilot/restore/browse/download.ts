@@ -3,8 +3,8 @@ import path from 'node:path'
 import {Readable} from 'node:stream'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {failureOfProgram, type Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -56,7 +56,7 @@ export function download(
           'no-capacity',
           `cannot download ${chosen}: it needs ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`,
           {
-            hint: `To restore it elsewhere: homelab autopilot restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
+            hint: prose`To restore it elsewhere: ${homelab`autopilot restore ${service.name} --path ${chosen} --to DIR`}`,
           },
         )
       }

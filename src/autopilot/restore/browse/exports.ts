@@ -1,6 +1,7 @@
 import {buffer} from 'node:stream/consumers'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseExport, type StoredExport} from '../../../services/resource/stored-export.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {selectBackup} from '../../backup/catalog/selection.js'
@@ -43,7 +44,7 @@ export function chooseExport(
 
     if (chosen.error.kind !== 'not-found') yield* err(chosen.error)
     return fail('not-found', 'the autopilot has not exported the cluster configuration yet', {
-      hint: `The daemon exports the cluster configuration every day. To export it now: homelab autopilot backup run ${service.name}`,
+      hint: prose`The daemon exports the cluster configuration every day. To export it now: ${homelab`autopilot backup run ${service.name}`}`,
     })
   })
 }

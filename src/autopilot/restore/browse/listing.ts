@@ -2,6 +2,7 @@ import path from 'node:path'
 import {ok, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
@@ -48,7 +49,7 @@ export function findPath(
         isExact || service.paths.length === 0 ? '' : `Relative paths are resolved from ${service.paths.join(' or ')}. `
       return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
         isDefinite: true,
-        hint: `${relativePathNote}If the file was deleted, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
+        hint: prose`${relativePathNote}If the file was deleted, choose an older backup with --before. To list the files: ${homelab`autopilot backup files ${service.name}`}`,
       })
     }
 

@@ -1,13 +1,14 @@
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
 /** One line of a recovery plan or recovery report. */
 export interface Note {
   /** The cluster resource that this line of the recovery report is about, such as `storage nas` or `vm haos (100)`. */
   readonly subject: string
-  readonly message: string
+  readonly message: Prose
   /** What the user should do next, usually a command to run. */
-  readonly hint?: string
+  readonly hint?: Prose
   /**
    * Sorts the notes of a recovery. `failure`: something is not back, so the recovery is incomplete. `warning`: the user
    * has nothing to do. Any other note is a manual step.
@@ -59,7 +60,7 @@ export interface BackupStorage {
   /** Set if the storage encrypts its backups, even if the key is unknown. */
   readonly keyFingerprint?: string
   /** The command that adds the storage to a new cluster. Set only after the recovery bundle was read. */
-  readonly command?: string
+  readonly command?: Prose
 }
 
 export interface NodeFile {

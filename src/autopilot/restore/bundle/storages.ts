@@ -4,7 +4,7 @@ import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import {defined} from '../../../domain/defined.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, type Advice} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -81,14 +81,14 @@ export async function withStorageSecrets(
 export function addCommand(
   {encryptionKey, options, password, storage, type}: BackupStorage,
   save: (name: string, text: string) => string,
-): string {
+): Advice {
   const words = [
     ...OPTIONS.flatMap((option) => (options[option] === undefined ? [] : [`--${option}`, options[option]])),
     ...(type === 'pbs' ? [] : ['--content', 'backup']),
     ...(encryptionKey === undefined ? [] : ['--encryption-key-file', save(`${storage}.enc`, encryptionKey)]),
   ]
-  const command = `homelab proxmox storage add ${shellLine([type, storage, ...words])}`
-  return password === undefined ? command : `${command} --password-stdin <${shellWord(save(`${storage}.pw`, password))}`
+  if (password === undefined) return homelab`proxmox storage add ${type} ${storage} ${words}`
+  return homelab`proxmox storage add ${type} ${storage} ${words} --password-stdin < ${save(`${storage}.pw`, password)}`
 }
 
 const secretFile = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`

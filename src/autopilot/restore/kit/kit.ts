@@ -5,6 +5,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose, runOn, type Advice, type Prose} from '../../../domain/text/advice.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
@@ -23,13 +24,12 @@ import {sshInKit} from './ssh.js'
 import {tryWriting} from '../recover/working-config.js'
 
 const STDOUT = 1
-const COMMAND = 'homelab autopilot recover --kit kit.yaml'
-const PRINT = 'homelab autopilot recovery-kit'
+const COMMAND = homelab`autopilot recover --kit kit.yaml`
 const CLUSTER_STEPS = [
-  {why: 'Install Proxmox VE, and log in', command: 'homelab auth login https://ADDRESS:8006'},
+  {why: 'Install Proxmox VE, and log in', command: homelab`auth login https://ADDRESS:8006`},
   {
     why: 'Allow SSH as root to each node, or no guest comes back from a copy (without a key, run ssh-keygen first)',
-    command: 'ssh-copy-id root@ADDRESS',
+    command: runOn('this-computer')`ssh-copy-id root@ADDRESS`,
   },
 ]
 
@@ -41,7 +41,7 @@ export interface Kit {
   /** The files that make up the recovery kit, with their names and content. */
   readonly files: readonly {readonly name: string; readonly text: string}[]
   /** The commands to run after a disaster, in order, each with its purpose. */
-  readonly steps: readonly {readonly why: string; readonly command: string}[]
+  readonly steps: readonly {readonly why: string; readonly command: Advice}[]
   /** Fingerprints of the encryption keys that the recovery kit gives access to, by storage. */
   readonly keys: Readonly<Record<string, string>>
   /**
@@ -253,22 +253,25 @@ async function storageDraft(
  * Returns reminders to print the recovery kit, if a printout is outdated, or if a password or encryption key has not
  * been printed yet.
  */
-export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<string[]> {
+export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<Prose[]> {
   const {settings} = autopilot
   const printed = printedKits(autopilot)
   const current = (printed ?? []).filter(
     ({destination, isChosen}) => !isChosen || kitDestination(autopilot, destination).isOk(),
   )
-  const outdated = printed !== undefined && current.length === 0 ? [''] : []
+  const outdated: string[][] = printed !== undefined && current.length === 0 ? [[]] : []
   for (const kit of current)
     if (await differs(autopilot, environment, kit))
-      outdated.push(kit.isChosen ? ` --destination ${kit.destination}` : '')
+      outdated.push(kit.isChosen && kit.destination !== undefined ? ['--destination', kit.destination] : [])
   if (outdated.length > 0)
-    return outdated.map((flag) => `the printed recovery kit is outdated; to print a new one: ${PRINT}${flag}`)
+    return outdated.map(
+      (flag) =>
+        prose`the printed recovery kit is outdated; to print a new one: ${homelab`autopilot recovery-kit ${flag}`}`,
+    )
 
   const [locked] = await unprintedPasswords(autopilot)
   const usual = kitDestination(autopilot, undefined).unwrapOr(undefined)
-  const flag = usual === undefined || isEncrypted(usual.backup) ? '' : ` --destination ${locked}`
+  const flag = locked === undefined || usual === undefined || isEncrypted(usual.backup) ? [] : ['--destination', locked]
   const hasGuests = settings.services.some((service) => service.backup && isInCluster(service))
   const pve = hasGuests ? (await autopilot.cluster()).unwrapOr(undefined) : undefined
   const storages = (await pve?.repository(StorageRepository).list().unwrapOr([])) ?? []
@@ -276,10 +279,11 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
     ...(locked === undefined
       ? []
       : [
-          `the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${PRINT}${flag}`,
+          prose`the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${homelab`autopilot recovery-kit ${flag}`}`,
         ]),
     ...unprintedKeys(autopilot, storages).map(
-      (name) => `the encryption key of ${name} may exist only on the nodes; to print it in the recovery kit: ${PRINT}`,
+      (name) =>
+        prose`the encryption key of ${name} may exist only on the nodes; to print it in the recovery kit: ${homelab`autopilot recovery-kit`}`,
     ),
   ]
 }
@@ -300,7 +304,7 @@ export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): stri
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
     'A recovery does not run on Windows or macOS. The new Proxmox VE node or a VM can be that Linux machine.',
-    ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
+    ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${String(command)}`),
     ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),
   ]

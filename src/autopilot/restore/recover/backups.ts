@@ -4,7 +4,6 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -20,6 +19,7 @@ import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/tar
 import type {Note} from './cluster/types.js'
 import {startRisk} from './stored-guests.js'
 import {NAMED} from '../../../domain/cluster/stalled.js'
+import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 
 interface Search {
   /** True to ignore the primary destination, as if it were lost. */
@@ -96,7 +96,7 @@ export function findBackups(
     if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
     const chosen = optionsOf(choice).at(-1)!.backup
     if (unsigned.has(chosen)) {
-      const hint = `To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
+      const hint = prose`To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
       return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
@@ -127,15 +127,15 @@ export function otherBackupNotes(service: ServiceSettings, verdict: Choice | Que
     const id = shortBackupId(backup.id)
     if (isNewer(chosen, backup)) {
       const message = `the chosen backup may lack data that the older backup ${id} has`
-      return {subject, message, hint: `To restore that backup: ${restoreCommand(subject, backup.id)}`}
+      return {subject, message, hint: prose`To restore that backup: ${restoreCommand(subject, backup.id)}`}
     }
 
     const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
-    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', backup.id, ...target])
+    const command = homelab`autopilot restore ${subject} --backup ${backup.id} ${target}`
     return {
       subject,
       message: `anything that only the newer backup ${id} has does not come back`,
-      hint: `To get it: ${command}`,
+      hint: prose`To get it: ${command}`,
     }
   })
 }
@@ -181,7 +181,7 @@ async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest
  * Returns the command that restores a backup in place, overwriting the service's data. The default is the newest
  * backup.
  */
-export function restoreCommand(service: string, backup?: string): string {
+export function restoreCommand(service: string, backup?: string): Advice {
   const choice = backup === undefined ? [] : ['--backup', backup]
-  return shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', ...choice])
+  return homelab`autopilot restore ${service} --in-place ${choice}`
 }

@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
 import type {Failure} from '../../../domain/failure.js'
+import {homelab, inSequence, prose} from '../../../domain/text/advice.js'
 import type {NameMapping, Note} from './cluster/types.js'
 import type {RecoveryPlan, StepResult} from './types.js'
 import type {Bundle} from '../bundle/bundle.js'
@@ -10,7 +11,7 @@ const SUBJECT = 'autopilot'
 const NO_JOBS: Note = {
   subject: 'backups',
   message: 'no backups were scheduled for the recovered guests',
-  hint: 'Create your backup jobs again, or run: homelab autopilot init',
+  hint: prose`Create your backup jobs again, or run: ${homelab`autopilot init`}`,
 }
 
 /**
@@ -28,7 +29,7 @@ export function installAutopilot(
     .map((installed) => {
       if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
       const {configFile, kept} = installed
-      const command = `homelab autopilot ${startCommand(opened.bundle).join(' ')}`
+      const command = homelab`autopilot ${startCommand(opened.bundle)}`
       const manual: Note[] = [
         ...kept.map((file) => ({
           subject: SUBJECT,
@@ -38,7 +39,7 @@ export function installAutopilot(
         {
           subject: SUBJECT,
           message: 'scheduled backups have not been started',
-          hint: `Make sure that the old autopilot no longer runs. Then: homelab autopilot validate --online && ${command}`,
+          hint: prose`Make sure that the old autopilot no longer runs. Then: ${inSequence(homelab`autopilot validate --online`, command)}`,
         },
       ]
       return {message: configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}

@@ -16,6 +16,7 @@ import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
 import {FOLDER_PREFIX} from './moves.js'
 import type {PlannedService, RecoveryPlan} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 interface Wanted {
   readonly name: string
@@ -109,7 +110,8 @@ export function placeArchivedGuest(
   const services = plan.services.filter(({guest}) => guest !== undefined)
   return planWithGuests(autopilot, {...bundle, guests}, services, plan.request.map).andThen((cluster) => {
     const placed = cluster.guests.find(({vmid}) => vmid === first.vmid)!
-    if (placed.reason !== undefined) return fail('refused', placed.reason.message, defined({hint: placed.reason.hint}))
+    if (placed.reason !== undefined)
+      return fail('refused', String(placed.reason.message), defined({hint: placed.reason.hint}))
     const renamed = [...Object.entries(placed.storages), ...Object.entries(placed.bridges)]
     for (const [from, to] of renamed) {
       const isKnown = from === to || plan.mapping.some((mapped) => mapped.from === from && mapped.to === to)
@@ -143,7 +145,7 @@ export async function sshObstacle(pve: Pve, node: string, ssh: NodeShell): Promi
   if (obstacle === undefined) return undefined
   return {
     message: `cannot send the backup to ${node}: ${obstacle.reason}`,
-    hint: `A guest comes back from a copy only over SSH. Allow SSH as root to ${node}: ssh-copy-id root@ADDRESS`,
+    hint: prose`A guest comes back from a copy only over SSH. Allow SSH as root to ${node}: ${runOn('this-computer')`ssh-copy-id root@ADDRESS`}`,
   }
 }
 

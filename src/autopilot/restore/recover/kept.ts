@@ -2,7 +2,6 @@
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {inspect} from '../../backup/changes/inspection.js'
 import {isWithinAny} from '../../backup/changes/paths.js'
@@ -19,6 +18,7 @@ import {restoreCommand} from './backups.js'
 import {writtenPaths} from './hosts.js'
 import {movedPath} from './moves.js'
 import type {PlannedService, StepResult} from './types.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 /** What kept files lack, and the command that brings it back. */
 type Loss = Required<Pick<StepResult, 'hint' | 'problem'>>
@@ -93,8 +93,8 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
     ...defined({paths: component.paths?.map(moved)}),
   }))
   const hasDatabases = components.some(isDatabase)
-  const restore = `To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
-  const inPlace = `If this change was intended, keep the data, and acknowledge the notice of the next backup. ${restore}`
+  const restore = prose`To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
+  const inPlace = prose`If this change was intended, keep the data, and acknowledge the notice of the next backup. ${restore}`
   const compared = safeTry(async function* () {
     const listed = yield* readFileList(autopilot, service, backup)
     const before = {components, files: listed.map((file) => comparable({...file, path: moved(file.path)}))}
@@ -111,8 +111,8 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
       const remaining = isWhole
         ? problem
         : lossBetween(survivor, before, {components, files: [...before.files, ...live]})
-      const command = shellLine(['homelab', 'autopilot', 'restore', service.name, '--backup', backup.id])
-      return ok({problem, hint: remaining === undefined ? `To put back the missing files: ${command}` : inPlace})
+      const command = homelab`autopilot restore ${service.name} --backup ${backup.id}`
+      return ok({problem, hint: remaining === undefined ? prose`To put back the missing files: ${command}` : inPlace})
     }
 
     if (run === undefined || !hasDatabases) return ok(undefined)
@@ -124,7 +124,7 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
     (loss) => loss,
     ({message}) => ({
       problem: `cannot compare the existing data with the backup: ${message}`,
-      hint: `If ${service.name} is stopped, start it and run this recovery again. ${restore}`,
+      hint: prose`If ${service.name} is stopped, start it and run this recovery again. ${restore}`,
     }),
   )
 }

@@ -6,6 +6,7 @@ import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {configFolder} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {prose} from '../../../domain/text/advice.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
 import {withMoves, type Moves} from './moves.js'
@@ -203,7 +204,7 @@ function edited(files: readonly ConfigFile[], edit: (text: string) => string): C
 
 function withAdvice(failed: Failure, advice: string | undefined): Failure {
   if (advice === undefined || failed.kind === 'interrupted' || failed.kind === 'terminated') return failed
-  return {...failed, hint: failed.hint === undefined ? advice : `${advice}. ${failed.hint}`}
+  return {...failed, hint: failed.hint === undefined ? advice : prose`${advice}. ${failed.hint}`}
 }
 
 function isLoginOf(position: number, lack: string): boolean {

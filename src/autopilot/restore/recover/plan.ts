@@ -1,8 +1,8 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
+import {homelab, joinProse, prose, runOn} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
 import {holdOf} from '../../backup/changes/wording.js'
@@ -28,6 +28,7 @@ import {restoredWithGuest, earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {forConfigFile} from '../../core/settings/suggested-commands.js'
 
 const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
 
@@ -149,10 +150,9 @@ export function checkPlan(
     subject,
   } = first
   const title = problems.length > 0 ? 'cannot start the recovery' : 'nothing can be restored'
-  // No config file has been installed, so a suggested restore needs the temporary one.
-  const file = / restore \S+ --in-place/.test(hint) ? ` --file ${shellWord(configFile)}` : ''
-  return fail('refused', `${title}: ${subject}: ${message}`, {
-    hint: `${hint}${file}`,
+  return fail('refused', `${title}: ${subject}: ${String(message)}`, {
+    // No config file has been installed, so a suggested restore needs the temporary one.
+    hint: forConfigFile(hint, configFile),
     details: {problems: [...problems, ...causes]},
   })
 }
@@ -215,7 +215,7 @@ async function chooseFor(
   const subject = service.name
   const guest = guestOf(bundle, subject)
   if (guest?.discovery?.problem !== undefined) {
-    const hint = `To list its backups: homelab proxmox backup list ${guest.vmid}`
+    const hint = prose`To list its backups: ${homelab`proxmox backup list ${guest.vmid}`}`
     return fail('check-failed', guest.discovery.problem, {hint})
   }
 
@@ -231,7 +231,7 @@ async function chooseFor(
   })
   if (found.isErr()) {
     const commands = isInCluster(service) ? bundle.storages.flatMap(({command}) => command ?? []) : []
-    const hint = `If the backups are on a storage that this cluster lacks, add that storage first: ${commands.join('; ')}`
+    const hint = prose`If the backups are on a storage that this cluster lacks, add that storage first: ${joinProse(commands, '; ')}`
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
@@ -250,7 +250,7 @@ async function chooseFor(
   ).filter((doubt) => !doubt.endsWith(OTHER_FILE))
   for (const {isIntended, leftOut, name, problem} of backup.components ?? []) {
     if (problem !== undefined) doubts.push(`${name}: ${problem}`)
-    else if (leftOut !== undefined && isIntended !== true) doubts.push(leftOutText({name, leftOut}))
+    else if (leftOut !== undefined && isIntended !== true) doubts.push(String(leftOutText({name, leftOut})))
   }
 
   for (const message of doubts)
@@ -282,7 +282,7 @@ function planGuest(
   const saved = guestOf(bundle, name)
   const placed = cluster?.guests.find(({vmid}) => vmid === saved?.vmid)
   if (saved === undefined || placed === undefined) {
-    const hint = `To restore it: homelab autopilot restore ${name}`
+    const hint = prose`To restore it: ${homelab`autopilot restore ${name}`}`
     return blocked(service, {
       message: 'this guest is neither on a storage of this cluster nor in the recovery bundle (config backup)',
       hint,
@@ -322,8 +322,8 @@ async function planFiles(
   const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders, ...newer}
   if (isRehearsal === true) return planned
   const canMove = planning.moves !== undefined && isMovable(service)
-  const overwrite = `To restore it anyway: ${restoreCommand(name, backup.id)}`
-  const hint = canMove ? `${MOVE_HINT}. ${overwrite}` : overwrite
+  const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`
+  const hint = canMove ? prose`${MOVE_HINT}. ${overwrite}` : overwrite
   const forbidden = canMove ? paths.find((folder) => !isWritable(folder)) : undefined
   if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
   const survey = await surveyHost(autopilot, service, backup, [])
@@ -406,7 +406,7 @@ function generalNotes({autopilot, bundle, moves, request}: Planning): Note[] {
     notes.push({
       subject: 'nodes',
       message: `the saved system files of the nodes are in ${bundle.nodeFolder}, and were not applied`,
-      hint: `Compare each file before you copy it, for example: ssh root@NEW_NODE cat /etc/fstab | diff - ${bundle.nodeFolder}/OLD_NODE/etc/fstab`,
+      hint: prose`Compare each file before you copy it, for example: ${runOn('this-computer')`ssh root@NEW_NODE cat /etc/fstab | diff - ${bundle.nodeFolder}/OLD_NODE/etc/fstab`}`,
     })
   }
 
@@ -415,13 +415,13 @@ function generalNotes({autopilot, bundle, moves, request}: Planning): Note[] {
     notes.push({
       subject: 'autopilot',
       message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,
-      hint: 'Reconnect or replace the primary backup destination. Then store new backups there: homelab autopilot backup run',
+      hint: prose`Reconnect or replace the primary backup destination. Then store new backups there: ${homelab`autopilot backup run`}`,
     })
   } else if (moves !== undefined && (Object.keys(moves).length > 0 || !hasSigningKey(autopilot))) {
     notes.push({
       subject: 'autopilot',
       message: 'this machine has not made a backup yet',
-      hint: 'Run: homelab autopilot backup run',
+      hint: prose`Run: ${homelab`autopilot backup run`}`,
     })
   }
 

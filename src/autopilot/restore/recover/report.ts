@@ -1,5 +1,5 @@
 import {defined} from '../../../domain/defined.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {restoreCommand} from './backups.js'
 import type {NameMapping, Note} from './cluster/types.js'
@@ -29,8 +29,8 @@ export interface ServiceReport {
   readonly node?: string
   readonly backupTime?: string
   readonly ageSeconds?: number
-  readonly message?: string
-  readonly hint?: string
+  readonly message?: Prose
+  readonly hint?: Prose
 }
 
 export interface RecoveryReport {
@@ -46,7 +46,7 @@ export interface RecoveryReport {
   readonly steps: readonly {
     readonly step: string
     readonly status: 'failed' | 'ok' | 'open'
-    readonly message?: string
+    readonly message?: Prose
   }[]
   /** The guests that were not restored, because they were deleted before the disaster. */
   readonly deleted: readonly Note[]
@@ -89,7 +89,7 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
 
 /** Sorts notes by their kind, and removes repetitions. */
 export function sortNotes(notes: readonly Note[]): Record<'failures' | 'manual' | 'warnings', Note[]> {
-  const unique = [...new Map(notes.map((note) => [`${note.subject}: ${note.message}`, note])).values()]
+  const unique = [...new Map(notes.map((note) => [`${note.subject}: ${String(note.message)}`, note])).values()]
   const ofKind = (wanted: Note['kind']) => unique.filter(({kind}) => kind === wanted)
   return {failures: ofKind('failure'), warnings: ofKind('warning'), manual: ofKind(undefined)}
 }
@@ -121,7 +121,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const kept = defined({kept: restored.isKept})
   if (incomplete && start === 'ok') return {...incomplete, ...kept, ...defined({hint: restored.hint})}
   const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
-  const text = backupTime === undefined ? `${restored.message}; ${message}` : message
+  const text = backupTime === undefined ? prose`${restored.message}; ${message}` : message
   // Files were compared with their backup, so there is no reason to replace them.
   if (restored.isKept !== true || restored.isCompared === true)
     return {service: name, status, ...kept, ...back, ...defined({message: text, hint})}
@@ -129,7 +129,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const command =
     discovery === undefined || backup === undefined
       ? restoreCommand(name, backup?.id)
-      : `homelab proxmox backup restore ${shellWord(backup.id)} --in-place`
-  const restoreHint = `To replace it with its backup: ${command}`
+      : homelab`proxmox backup restore ${backup.id} --in-place`
+  const restoreHint = prose`To replace it with its backup: ${command}`
   return {service: name, status, kept: true, ...back, ...defined({message: text}), hint: restoreHint}
 }

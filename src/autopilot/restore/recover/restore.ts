@@ -4,7 +4,6 @@ import {differenceText} from '../../../domain/backup/differences.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {reasonOf} from '../../../domain/restore-test/rules.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {RestoreTarget} from '../../core/drivers/restorer.js'
@@ -25,6 +24,7 @@ import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type Attempt, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 import type {ProgressOf} from '../../core/runs/step-data.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** How long to wait for a newly started guest to accept SSH connections. */
 const BOOT_MS = 120_000
@@ -51,7 +51,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
   const {autopilot, planned, run, service} = work
   const {action, name, reason} = planned
   return safeTry(async function* () {
-    if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
+    if (reason !== undefined) return fail('refused', String(reason.message), defined({hint: reason.hint}))
     if (action === 'keep' && planned.keptFiles === undefined) return ok(KEPT)
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
@@ -131,11 +131,11 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
       hostname,
     } = yield* awaitHost(work, backup).mapErr((failed) => ({
       ...failed,
-      hint: `Once the host is reachable, run this recovery again, or run: ${command}`,
+      hint: prose`Once the host is reachable, run this recovery again, or run: ${command}`,
     }))
     if (conflict === undefined) return ok(undefined)
     if (work.planned.keptFiles !== undefined) return keepFiles(work, backup, empty)
-    const hint = `To restore it anyway: ${command}`
+    const hint = prose`To restore it anyway: ${command}`
     const host = recoveredHost(work, service, hostname)
     if (hasBegun && host?.isOwn !== false) return ok(undefined)
     if (host?.isOwn !== true) {
@@ -184,7 +184,7 @@ function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
     return {
       subject: name,
       message,
-      hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`,
+      hint: prose`To get the newer files back: ${restoreCommand(name, newer.id)}`,
       kind: 'failure',
     }
   })
@@ -263,13 +263,13 @@ function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {
 
 function systemNote(service: ServiceSettings, folder: string): Note {
   const {host, name} = service
-  const saved = shellWord(path.join(folder, 'etc/fstab'))
-  const read = host === undefined ? 'cat /etc/fstab' : shellLine(['ssh', host.destination, 'cat', '/etc/fstab'])
+  const saved = path.join(folder, 'etc/fstab')
+  const ssh = host === undefined ? [] : ['ssh', host.destination]
   return {
     subject: name,
     message: `the saved system files are in ${folder}, and were not applied`,
     hint:
       kindOf(service).system?.recoveryHint ??
-      `Compare each file before you copy it, for example: ${read} | diff - ${saved}`,
+      prose`Compare each file before you copy it, for example: ${runOn('this-computer')`${ssh} cat /etc/fstab | diff - ${saved}`}`,
   }
 }

@@ -17,6 +17,7 @@ import {currentPlan, recordedPlan, unfinishedRecovery} from './records.js'
 import {restoreService} from './restore.js'
 import {checkDependencies, startService} from './start.js'
 import {restoreStep, startStep, STEPS, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
+import {prose} from '../../../domain/text/advice.js'
 
 const SETTINGS_MS = 1_800_000
 
@@ -126,7 +127,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   for (const copy of autopilot.settings.copies) {
     const root = RepositoryFolder.of(copy.backup)?.root
     if (root === undefined || !(await requireAdoption(root, copy, autopilot))) continue
-    const hint = `Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
+    const hint = prose`Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({
       subject: copy.name,
       message: `${root} has no backups, so its disk may not be mounted. Copying to this destination is paused`,

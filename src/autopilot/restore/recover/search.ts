@@ -20,6 +20,7 @@ import {distinct} from './cluster/mapping.js'
 import type {Note} from './cluster/types.js'
 import {missingStorages} from './storages.js'
 import {otherGuestNote, withStoredGuests, type StoredGuest} from './stored-guests.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** Proxmox VE reports this size for a snapshot on a backup server that is unfinished or has a damaged manifest. */
 const INCOMPLETE_SIZE = 1
@@ -78,7 +79,7 @@ export function searchStorages(
 
     if (only !== undefined && stored.length === 0) {
       const reasons = [...unsearched, ...warnings].map(({message}) => message)
-      return fail('not-found', [`--storage: no guest backups found on ${only}`, ...reasons].join('; '), {
+      return fail('not-found', [`--storage: no guest backups found on ${only}`, ...reasons.map(String)].join('; '), {
         hint:
           unsearched[0]?.hint ??
           'Check its path or namespace and its password. A backup server may show a user only their own backups',
@@ -165,7 +166,7 @@ function keyWarnings({options, storage}: StorageDefinition, backups: readonly Ba
     {
       subject: `storage ${storage}`,
       message: `the encryption key of ${counted(locked.length, 'backup')} is missing`,
-      hint: `Keep a copy of the current key, if any. Then run on a node: pvesm set ${storage} --encryption-key KEY_FILE`,
+      hint: prose`Keep a copy of the current key, if any. Then run on a node: ${runOn('node')`pvesm set ${storage} --encryption-key KEY_FILE`}`,
     },
   ]
 }

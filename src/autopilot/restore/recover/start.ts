@@ -1,7 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -17,6 +16,7 @@ import {resultOf} from './records.js'
 import type {ServiceWork} from './restore.js'
 import {stoppedText} from './stored-guests.js'
 import {restoreStep, type StepResult} from './types.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 /** How long a recovered service may take to start, in ms. The same limit then applies to passing its health checks. */
 const STARTUP_MS = 300_000
@@ -129,7 +129,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
   const canStart = isKept(work) && planned.kind === 'files' && kindOf(work.service).power !== undefined
-  const hint = canStart ? `If it is stopped: ${shellLine(['homelab', 'autopilot', 'start', planned.name])}` : undefined
+  const hint = canStart ? prose`If it is stopped: ${homelab`autopilot start ${planned.name}`}` : undefined
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`, defined({hint}))
   // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
   // checked only once.

@@ -9,6 +9,7 @@ import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {distinct} from './cluster/mapping.js'
 import {readSaved, settingsOf} from './cluster/saved.js'
 import type {NameMapping, Note} from './cluster/types.js'
+import {prose} from '../../../domain/text/advice.js'
 
 /**
  * Storage options that are not copied to the new cluster as they are. For example, Proxmox VE sets `shared` itself for
@@ -33,7 +34,7 @@ export function missingSecrets(storages: readonly BackupStorage[]): Note[] {
     const note = (secret: string, flag: string): Note => ({
       subject: `storage ${storage}`,
       message: `its ${secret} is in neither the recovery kit nor the bundle, so its backups cannot be read`,
-      hint: `Add the storage yourself, with the flag ${flag}: ${command}`,
+      hint: prose`Add the storage yourself, with the flag ${flag}: ${command}`,
     })
     const notes: Note[] = []
     if (type === 'pbs' && password === undefined) notes.push(note('password', '--password-stdin'))

@@ -5,9 +5,9 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
 import type {Bundle, BundledGuest, Discovery} from '../bundle/bundle.js'
 import {isListedAs, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
@@ -110,8 +110,8 @@ export function stoppedText({doubt = 'it is not set to start at boot'}: Discover
   return `stays stopped, because ${doubt}`
 }
 
-function restoreAsNew(volume: string): string {
-  return `To restore it as a new guest: homelab proxmox backup restore ${shellWord(volume)} --as NAME`
+function restoreAsNew(volume: string): Prose {
+  return prose`To restore it as a new guest: ${homelab`proxmox backup restore ${volume} --as NAME`}`
 }
 
 function valuesOf({savedConfig}: {readonly savedConfig: string}): Readonly<Record<string, string>> {

@@ -2,6 +2,7 @@ import type {Discovery} from '../bundle/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 import type {Moves} from './moves.js'
 import type {Backup, Hold} from '../../core/state/catalog-records.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
@@ -95,8 +96,8 @@ export interface Attempt {
 /** The recorded result of a step. */
 export interface StepResult {
   /** A summary of the step, shown by the `autopilot runs` command. */
-  readonly message?: string
-  readonly hint?: string
+  readonly message?: Prose
+  readonly hint?: Prose
   /** Recorded by the first step of a recovery. */
   readonly plan?: RecoveryPlan
   readonly manual?: readonly Note[]

@@ -10,6 +10,7 @@ import type {Backup} from '../../core/state/catalog-records.js'
 import {guestOfService, notTestable, verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import {CHECK_MS, healthChecksOf} from './guests.js'
 import type {RunningTest, TestProof} from './trial.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /** Returns the health checks of a service in the form that the engine of `backup test` runs. */
 export function namedChecks(trial: RunningTest): NamedCheck[] {
@@ -33,7 +34,7 @@ export function proofOf({hint, reason, result}: BackupTest): Result<TestProof, F
 }
 
 /** Returns the warnings of a test, and what else the user should know about it. */
-export function remarksOf({keptAs, removed, warnings}: BackupTest): string[] {
+export function remarksOf({keptAs, removed, warnings}: BackupTest): Prose[] {
   return [
     ...(removed.length > 0 ? [`the guest is tested without ${removed.join(', ')}`] : []),
     ...warnings,

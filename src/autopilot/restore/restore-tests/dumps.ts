@@ -2,6 +2,7 @@ import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {dumpedDatabases, loadHistory, saveLoadHistory, type LoadHistory} from '../../backup/catalog/load-history.js'
 import {isTrusted} from '../../backup/catalog/selection.js'
 import {reportFindings} from '../../backup/findings.js'
@@ -111,7 +112,7 @@ function problemOf(service: ServiceSettings, database: string, {failure, loaded}
       subject: database,
       severity: 'problem',
       message: `the dump of ${database} does not load: ${failure}`,
-      advice: `Fix the cause in the database, then back it up again: homelab autopilot backup run ${service.name}`,
+      advice: prose`Fix the cause in the database, then back it up again: ${homelab`autopilot backup run ${service.name}`}`,
       ...(loaded && {holds: [loaded]}),
     },
   ]

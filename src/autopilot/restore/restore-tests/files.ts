@@ -98,7 +98,9 @@ function restoreAndCompare(
         .source(service)
         .restore(request, UNRECORDED)
         // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
-        .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
+        .mapErr(({hint, ...failed}) =>
+          hint === undefined || String(hint).includes(folder) ? failed : {...failed, hint},
+        )
     )
     // Make the restored files readable for a non-root user. Root needs no change, and the original modes are safer:
     // some containers refuse to start without them.

@@ -4,6 +4,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {hasPassed, testHistory} from '../../backup/catalog/test-outcome.js'
 import {INTERVAL_DAYS} from './due.js'
+import {homelab} from '../../../domain/text/advice.js'
 
 /** `since` is the last test that ran, or else when the service was first seen with a backup, in ms since 1970. */
 const UNTESTED = new StoredValue<{readonly since: number; readonly isReported: boolean}>('untested')
@@ -32,7 +33,7 @@ export function reviewTests(autopilot: Autopilot): void {
         event: 'restore_test_overdue',
         name,
         body: `no backup was tested for ${days} days${reason}`,
-        nextStep: nextStep('To test it now', 'autopilot', 'backup', 'test', name),
+        nextStep: nextStep('To test it now', homelab`autopilot backup test ${name}`),
       })
     })
   }

@@ -28,6 +28,7 @@ import {testInSandbox} from './guests.js'
 import {checkJobWindow} from './job-window.js'
 import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 
 export interface RestoreTestResult extends TestProof {
   readonly service: string
@@ -40,7 +41,7 @@ export interface RestoreTestResult extends TestProof {
   readonly seconds: number
   /** Seconds that each phase took. */
   readonly phases: Readonly<Partial<Record<TestPhase, number>>>
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
@@ -171,10 +172,10 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     const {drivers, settings, timing} = autopilot
     const {name} = service
     const {sandbox, tester} = drivers.source(service)
-    const warnings: string[] = []
-    const warn = (text: string): void => {
+    const warnings: Prose[] = []
+    const warn = (text: Prose): void => {
       warnings.push(text)
-      onNote?.(`${name}: ${text}`)
+      onNote?.(prose`${name}: ${text}`)
     }
     const record = (test: BackupTest | undefined): void => {
       const problem = test && !signal.aborted ? autopilot.testRecord?.add(test) : undefined
@@ -260,7 +261,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     if (result.isErr() && isNotTestable(result.error)) return undefined
     if (result.isErr()) return onFailure ? {event: 'restore_test_failed', failure: result.error} : undefined
     const {backup, warnings = []} = result.value
-    const text = [`${backup} ${testOutcome(result.value, {includesDuration})}`, ...warnings].join('\n')
+    const text = joinProse([`${backup} ${testOutcome(result.value, {includesDuration})}`, ...warnings], '\n')
     return onSuccess ? {event: 'restore_test_success', text} : undefined
   }
 

@@ -4,6 +4,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {BackupData} from '../../core/drivers/restorer.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 export type TestPhase = 'boot' | 'check' | 'choose' | 'isolate' | 'restore' | 'start'
 
@@ -16,7 +17,7 @@ export interface RunningTest extends BackupData {
   readonly healthChecks: readonly HealthCheck[]
   readonly signal: AbortSignal
   readonly stopwatch: Stopwatch
-  warn(text: string): void
+  warn(text: Prose): void
 }
 
 /** The result of a passed restore test. */

@@ -5,6 +5,7 @@ import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
 import {reviewTests} from '../../restore/restore-tests/reminders.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {bundleWarning} from '../../backup/lost-guests.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {refreshTargets} from '../../backup/verify.js'
@@ -351,8 +352,8 @@ export class DaemonRuns {
     if (clusterExport === undefined || signal.aborted) return
     if (this.checkNotPaused().isErr()) return
     const stored = await storeExport(autopilot, clusterExport)
-    const problems = stored.isOk() ? (stored.value.warnings ?? []) : [stored.error.message]
-    for (const problem of problems) this.log(`cluster configuration export: ${problem}`)
+    const problems = stored.isOk() ? (stored.value.warnings ?? []) : [bundleWarning(stored.error)]
+    for (const problem of problems) this.log(`cluster configuration export: ${String(problem)}`)
   }
 
   private async checkForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {

@@ -3,13 +3,14 @@ import {digestOf} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {approvedDigest} from '../../../config/project-approval.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outdatedText} from '../../../config/approved-copy.js'
 import {AllGuests} from '../../platforms/proxmox/all-guests.js'
 import {failureText} from '../../core/runs/service-runs.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {forConfigFile} from '../../core/settings/suggested-commands.js'
 
 const GUESTS_MS = 60_000
 
@@ -26,7 +27,7 @@ export interface Reader {
 export class SettingsWatch {
   private digest: string
   /** Why the last attempt to read the settings failed; empty if it succeeded. */
-  private problem = ''
+  private problem: Prose = ''
   private guestsAt = Number.NEGATIVE_INFINITY
   private used: string
   /** The config file's checksums when it was last read, used to detect later changes. */
@@ -60,7 +61,8 @@ export class SettingsWatch {
     const [current, digest] = this.versions()
     const next = await this.reload(digest)
     this.seen = [current, digest]
-    this.autopilot.fileProblem = this.problem || (digest === current ? '' : outdatedText(file))
+    const problem = this.problem || (digest === current ? '' : outdatedText(file))
+    this.autopilot.fileProblem = forConfigFile(problem, this.autopilot.installation.customFile)
     return next
   }
 
@@ -91,7 +93,7 @@ export class SettingsWatch {
     if (alone.isErr()) return alone
     if (alone.value.file !== file)
       return fail('refused', `the config file ${file} needs your approval again before the daemon can reload it`, {
-        hint: `To approve the config file: homelab config trust ${shellWord(file)}`,
+        hint: prose`To approve the config file: ${homelab`config trust ${file}`}`,
       })
     if (alone.value.guests === undefined) return alone
     // If the config file has changed, create a new autopilot instance, because the file may now point to a different

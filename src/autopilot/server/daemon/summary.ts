@@ -10,6 +10,8 @@ import {INTERACTIVE_BYTES, refreshTargets} from '../../backup/verify.js'
 import {currentHealth} from '../../monitoring/current-health.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTargets} from '../../core/settings/target.js'
+import {homelab} from '../../../domain/text/advice.js'
+import {forConfigFile} from '../../core/settings/suggested-commands.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
@@ -51,7 +53,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     name: 'Weekly summary',
     title: others.length === 0 ? title : `${title}, ${counted(others.length, 'finding')} to review`,
     body: lines.join('\n'),
-    nextStep: nextStep('To see more', 'autopilot', 'status'),
+    nextStep: nextStep('To see more', homelab`autopilot status`),
   }
 }
 
@@ -138,7 +140,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
     )
     .map(({backup, name, problem}) => {
       const fallback = backup === 'stale' ? 'no recent backup' : 'no backup'
-      return `${name}: ${firstLine(problem ?? fallback)}`
+      return `${name}: ${firstLine(String(forConfigFile(problem ?? fallback, autopilot.installation.customFile)))}`
     })
   const findings = findingLines(autopilot, services, countsAsProblem)
   return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...findings, ...withoutFinding])]

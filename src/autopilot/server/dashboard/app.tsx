@@ -3,18 +3,22 @@ import {etag} from 'hono/etag'
 import {getPath} from 'hono/utils/url'
 
 import {failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
+import type {CommandLine} from '../../../domain/text/command-line.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guard, sameOriginOnly, visitorOf} from './access/guard.js'
 import {PushAddresses} from './access/push.js'
 import {withoutSession} from './access/sessions.js'
 import {addActions, type Pages} from './actions.js'
 import {addApi, type DataSources} from '../api.js'
+import {Suggestions} from './components/advice.js'
 import {FormKey} from './components/form.js'
 import {BackupScans} from './data/backup-scans.js'
 import {ClusterCache} from './data/cluster-cache.js'
 import {Facts} from './data/facts.js'
 import {PageClock} from './data/page-clock.js'
 import {SlowFacts} from './data/slow-facts.js'
+import {suggestedAction} from './data/suggested-actions.js'
 import {addFiles} from './files.js'
 import {addPages} from './page-routes.js'
 import {ErrorPage} from './pages/error.js'
@@ -31,7 +35,7 @@ const ICON =
 const SCAN_WAIT_MS = {page: 200, api: 2000}
 const NOT_FOUND = failure('not-found', 'this page does not exist')
 const INTERNAL_ERROR = failure('unexpected', 'the dashboard had an internal error', {
-  hint: 'To see the error: homelab autopilot logs',
+  hint: prose`To see the error: ${homelab`autopilot logs`}`,
 })
 
 /** Creates the web application with the pages, the API and the metrics. */
@@ -39,11 +43,20 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   const {timing} = autopilot
   const {assets} = site
   const pushed = new PushAddresses(autopilot, site.access.credentials)
+  const suggestions = {
+    file: autopilot.installation.customFile,
+    actionFor: (line: CommandLine) => suggestedAction(autopilot, site.actions, line),
+  }
   const pages: Pages = {
     site,
     clock: () => new PageClock(timing.now(), autopilot.settings.timeZone),
     show: (c, page, status = 200) =>
-      c.html(<FormKey.Provider value={visitorOf(c)?.formKey}>{page}</FormKey.Provider>, status),
+      c.html(
+        <FormKey.Provider value={visitorOf(c)?.formKey}>
+          <Suggestions.Provider value={suggestions}>{page}</Suggestions.Provider>
+        </FormKey.Provider>,
+        status,
+      ),
     showError: (c, failed) =>
       isPage(c) ? pages.show(c, <ErrorPage failed={failed} />, statusOf(failed)) : refuse(c, failed),
   }

@@ -3,6 +3,8 @@ import type {ContentfulStatusCode} from 'hono/utils/http-status'
 
 import {exitCodeOf, failureDocument, type Failure} from '../../../domain/failure.js'
 import {withWholeSeconds} from '../../../domain/time/output.js'
+import {joinProse} from '../../../domain/text/advice.js'
+import {jsonOutput} from '../../../domain/text/suggestions.js'
 
 /** Maps the CLI exit code of a failure to an HTTP status. Exit codes that are not listed map to 500. */
 const STATUS: Readonly<Record<number, ContentfulStatusCode>> = {2: 400, 4: 403, 5: 404, 6: 409, 8: 400}
@@ -20,6 +22,6 @@ export function isPage(c: Context): boolean {
 export function refuse(c: Context, failed: Failure): Response {
   const {hint, message} = failed
   const status = statusOf(failed)
-  if (c.req.path.startsWith('/api/')) return c.json(withWholeSeconds(failureDocument(failed)), status)
-  return c.text([message, hint].filter((line) => line !== undefined).join('\n'), status)
+  if (c.req.path.startsWith('/api/')) return c.json(withWholeSeconds(jsonOutput(failureDocument(failed))), status)
+  return c.text(String(joinProse([message, hint], '\n')), status)
 }

@@ -2,6 +2,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Credentials} from './access/scopes.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 /** The callbacks, assets and access settings that the `serve` command passes to the dashboard. */
 export interface Site {
@@ -53,14 +54,14 @@ export interface ActionPlan {
    * The preview of a dashboard action, like the output of `--dry-run`. The server refuses to start the action if this
    * text or the equivalent CLI command has changed since the user saw it.
    */
-  readonly text: string
+  readonly text: Prose
   /** The part of `text` that must not have changed. Default: all of it. */
   readonly comparedText?: string
   /** The text of the confirmation button. Defaults to the label of the dashboard action. */
   readonly label?: string
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /** The CLI command that does the same as this dashboard action. */
-  readonly command: string
+  readonly command: Prose
   /** The options of the dashboard action, shown as form fields. */
   readonly fields?: readonly Field[]
   /** Values that the form submits unchanged, such as the selected files. */

@@ -4,6 +4,7 @@ import type {BaseCommand} from '../../../cli/base-command.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import type {Channel} from '../../core/settings/settings.js'
@@ -21,7 +22,7 @@ const LETTERS = 'abcdefghijkmnpqrstuvwxyz23456789'
 export function newTopicUrl(server = PUBLIC_NTFY): Result<Secret, Failure> {
   if (!isNtfyServer(server)) {
     return fail('usage', 'the ntfy server must be a URL without a login or topic, such as https://ntfy.lan', {
-      hint: 'To use an existing topic, save its URL in a file and run: homelab autopilot add alert ntfy --url-file FILE',
+      hint: prose`To use an existing topic, save its URL in a file and run: ${homelab`autopilot add alert ntfy --url-file FILE`}`,
     })
   }
 

@@ -22,6 +22,7 @@ import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {localZone} from '../../../domain/time/zone.js'
+import {homelab, joinProse, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
 import {refusalOf} from './questions.js'
 
 export const addFlags = {
@@ -49,11 +50,11 @@ export interface Addition {
    * change nothing.
    * @param warnings receives the warnings to show before the entry is saved
    */
-  test(autopilot: Autopilot, isDryRun: boolean, warnings: string[]): PromiseLike<Result<string, Failure>>
+  test(autopilot: Autopilot, isDryRun: boolean, warnings: Prose[]): PromiseLike<Result<string, Failure>>
   /**
    * The next step to suggest after `autopilot add` succeeds: a description, and the arguments for `homelab autopilot`.
    */
-  readonly next: readonly [purpose: string, words: string]
+  readonly next: readonly [purpose: string, command: Advice]
 }
 
 /** The config file as it would be after `autopilot add` has inserted its entry. */
@@ -150,13 +151,14 @@ export abstract class AddCommand extends AutopilotCommand {
       return this.present({...result, dryRun}, {text, verbatim: true})
     }
 
-    const [purpose, words] =
-      this.container === undefined ? addition.next : ['apply the change to the deployed autopilot', 'deploy']
-    const next = `homelab autopilot ${words}${this.fileWords}`
-    const schedule = isFirst ? [`To back up every night: homelab autopilot install --start${this.fileWords}`] : []
-    const kit = `To prepare for the loss of this machine: homelab autopilot recovery-kit${this.fileWords}`
-    const steps = [...schedule, `To ${purpose}: ${next}`, ...(isFirst || noun === 'destination' ? [kit] : [])]
-    const text = [...tested, `added ${noun} ${name} to ${file}`, this.hints.inText(steps.join('\n'))].join('\n')
+    const [purpose, next] =
+      this.container === undefined
+        ? addition.next
+        : ['apply the change to the deployed autopilot', homelab`autopilot deploy`]
+    const schedule = isFirst ? [prose`To back up every night: ${homelab`autopilot install --start`}`] : []
+    const kit = prose`To prepare for the loss of this machine: ${homelab`autopilot recovery-kit`}`
+    const steps = [...schedule, prose`To ${purpose}: ${next}`, ...(isFirst || noun === 'destination' ? [kit] : [])]
+    const text = joinProse([...tested, `added ${noun} ${name} to ${file}`, ...steps], '\n')
     return this.present({...result, next}, {text})
   }
 
@@ -164,7 +166,7 @@ export abstract class AddCommand extends AutopilotCommand {
     addition: Addition,
     settings: AutopilotSettings,
     isDryRun: boolean,
-    warnings: string[],
+    warnings: Prose[],
   ): Promise<Result<string, Failure>> {
     const autopilot = await this.openWith(settings, isDryRun ? 'read' : 'create')
     this.progress.start(`test the ${addition.noun}`)
@@ -175,12 +177,12 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   private async testOrFail(addition: Addition, settings: AutopilotSettings, isDryRun: boolean): Promise<string> {
-    const warnings: string[] = []
+    const warnings: Prose[] = []
     const tested = await this.test(addition, settings, isDryRun, warnings)
     for (const warning of warnings) await this.warning(warning)
     if (tested.isOk()) return tested.value
     const {hint = 'Fix the cause and try again, or add --skip-test'} = tested.error
-    return this.fail({...tested.error, hint: `Nothing was added. ${hint}`})
+    return this.fail({...tested.error, hint: prose`Nothing was added. ${hint}`})
   }
 
   private save(addition: Addition, guests: readonly KnownGuest[]): ResultAsync<Candidate, Failure> {
@@ -226,7 +228,7 @@ export abstract class AddCommand extends AutopilotCommand {
           ...invalid,
           kind: 'usage',
           message: `cannot add ${addition.noun} ${addition.name}: ${invalid.message}`,
-          hint: `Nothing was added; ${invalid.hint}`,
+          hint: prose`Nothing was added; ${invalid.hint}`,
         }),
       )
       return ok({file, text, insertions, settings})

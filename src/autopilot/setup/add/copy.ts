@@ -5,6 +5,7 @@ import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
+import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {existingText} from '../../config/load.js'
 import {writeSecret} from '../../config/save.js'
 import {localPath} from '../../core/programs/paths.js'
@@ -37,7 +38,7 @@ export function parseDestination(typed: string, environment: AppEnvironment): Re
       'usage',
       'the URL of the destination contains a password, which other users could see in the process list',
       {
-        hint: 'Put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in a file, and use: homelab autopilot add copy URL --environment-file FILE',
+        hint: prose`Put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in a file, and use: ${homelab`autopilot add copy URL --environment-file FILE`}`,
       },
     )
   }
@@ -105,9 +106,9 @@ export function stepAfterCopy(
   {catalog, state}: Autopilot,
   name: string,
   services: readonly ServiceSettings[],
-): readonly [purpose: string, words: string] {
+): readonly [purpose: string, command: Advice] {
   const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
-  if (!hasBackups) return ['back up and copy now', 'backup run']
-  if (state.daemons.find() === undefined) return ['copy your backups now', `backup copy --to ${name}`]
-  return ['see the copies that the daemon starts within a minute', 'logs']
+  if (!hasBackups) return ['back up and copy now', homelab`autopilot backup run`]
+  if (state.daemons.find() === undefined) return ['copy your backups now', homelab`autopilot backup copy --to ${name}`]
+  return ['see the copies that the daemon starts within a minute', homelab`autopilot logs`]
 }

@@ -4,6 +4,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {homelab, prose, runOn, sentences, type Prose} from '../../../domain/text/advice.js'
 import {GUESTS_IN_RESTIC} from '../../backup/catalog/forecast.js'
 import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/forecast.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -46,7 +47,7 @@ export function checkDestination(
   autopilot: Autopilot,
   destination: DestinationSettings,
   {isDeployed = false, services = autopilot.settings.services}: DestinationUse = {},
-): ResultAsync<string[], Failure> {
+): ResultAsync<Prose[], Failure> {
   const {settings} = autopilot
   const {backup, isPrimary, name} = destination
   const folder = folderOf(backup)
@@ -55,7 +56,7 @@ export function checkDestination(
     .flatMap((service) => targetsOf(settings, service))
     .filter((target) => target.destination.name === name)
   return safeTry(async function* () {
-    const warnings: string[] = []
+    const warnings: Prose[] = []
     if (!isPrimary && backup.storage !== undefined) yield* checkStorage(autopilot, backup.storage)
     if (!isPrimary && !isDeployed) yield* checkGuestCopies(autopilot, destination)
     if (folder !== undefined) {
@@ -102,7 +103,7 @@ export async function readOnlyFolders(settings: AutopilotSettings): Promise<Fail
     if (fs.existsSync(folder)) return writable.error
     // The disk of a copy may be unplugged, but every backup needs the primary folder.
     if (folder !== folderOf(settings.backup)) return []
-    const hint = `Mount its disk, or create the folder: sudo install -d -o "$USER" ${shellWord(folder)}`
+    const hint = prose`Mount its disk, or create the folder: ${runOn('this-computer')`sudo install -d -o "$USER" ${folder}`}`
     return {...writable.error, hint}
   })
 }
@@ -123,7 +124,7 @@ function checkStorage(autopilot: Autopilot, storage: string): ResultAsync<unknow
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     return pve.service(AutopilotInventory).draft(storage)
-  }).mapErr((failed) => ({...failed, hint: [asFolder, failed.hint].filter(Boolean).join('. ')}))
+  }).mapErr((failed) => ({...failed, hint: sentences(asFolder, failed.hint)}))
 }
 
 /** A file or folder on this machine that a service backs up. */
@@ -190,7 +191,7 @@ async function checkSpace(
   targets: readonly BackupTarget[],
   folder: string,
   isUsed: boolean,
-): Promise<Result<string[], Failure>> {
+): Promise<Result<Prose[], Failure>> {
   const availableBytes = await freeSpace(folder)
   const destination = targets[0]?.destination
   if (availableBytes === undefined || destination === undefined) return ok([])
@@ -219,7 +220,7 @@ async function checkSpace(
   // The forecast has no free space for a destination that has never been scanned.
   const missingBytes = (forecast.neededBytes ?? 0) - availableBytes
   const lack = spaceWarning({space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}, ...forecast})
-  return ok(lack === undefined ? [] : [`${lack.message}. ${lack.advice}`])
+  return ok(lack === undefined ? [] : [prose`${lack.message}. ${lack.advice}`])
 }
 
 async function sameDiskWarnings(
@@ -227,12 +228,12 @@ async function sameDiskWarnings(
   destination: DestinationSettings,
   folder: string,
   sources: readonly Source[],
-): Promise<string[]> {
+): Promise<Prose[]> {
   if (destination.isPrimary) {
     const source = settings.copies.length === 0 ? sources.find((own) => isSameDisk(folder, own.path)) : undefined
     if (source === undefined) return []
     return [
-      `${folder} is on the same disk as ${source.path}, so both would be lost if that disk fails. To copy the backups to another disk: homelab autopilot add copy`,
+      prose`${folder} is on the same disk as ${source.path}, so both would be lost if that disk fails. To copy the backups to another disk: ${homelab`autopilot add copy`}`,
     ]
   }
 
@@ -241,7 +242,7 @@ async function sameDiskWarnings(
   if (shared === undefined) return []
   const disk = shared === '/' ? 'the system disk' : `the same disk as the backups in ${shared}`
   return [
-    `${folder} is on ${disk}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand(destination)}`,
+    prose`${folder} is on ${disk}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand(destination)}`,
   ]
 }
 
@@ -258,9 +259,9 @@ function checkRepository(autopilot: Autopilot, destination: DestinationSettings)
     return ok()
   }).mapErr((failed) => {
     if (!failed.message.includes('wrong password')) return failed
-    const fix = isPrimary ? 'To use its backups: homelab autopilot recover' : EXISTING_COPY
-    return {...failed, hint: `The destination already has a restic repository. ${fix}`}
+    const fix = isPrimary ? prose`To use its backups: ${homelab`autopilot recover`}` : EXISTING_COPY
+    return {...failed, hint: prose`The destination already has a restic repository. ${fix}`}
   })
 }
 
-const EXISTING_COPY = 'To pass its password: homelab autopilot add copy DESTINATION --password-file FILE'
+const EXISTING_COPY = prose`To pass its password: ${homelab`autopilot add copy DESTINATION --password-file FILE`}`

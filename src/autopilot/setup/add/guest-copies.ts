@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, sentences} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withoutLogin} from '../../core/settings/location.js'
@@ -18,10 +18,10 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
   const {drivers, settings} = autopilot
   const services = settings.services.filter(({backup}) => backup)
   const guests = copyTargets({copies: [destination]}, services.filter(isInCluster)).map(({service}) => service)
-  const others = services.filter((service) => !isInCluster(service)).map(({name}) => `--service ${name}`)
+  const others = services.filter((service) => !isInCluster(service)).flatMap(({name}) => ['--service', name])
   const address = withoutLogin(destination.backup.repository ?? destination.backup.root ?? '')
-  const words = `${shellWord(address)} ${others.join(' ') || '--service NAME'}`
-  const withoutGuests = `To copy only file backups: homelab autopilot add copy ${words}`
+  const selection = others.length > 0 ? others : ['--service', 'NAME']
+  const withoutGuests = prose`To copy only file backups: ${homelab`autopilot add copy ${address} ${selection}`}`
   return safeTry(async function* () {
     // If the copy destination is a Proxmox storage, Proxmox VE writes to it directly. The autopilot then needs no
     // access to the guests' backup files.
@@ -44,6 +44,6 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
   }).mapErr((failed) => ({
     ...failed,
     message: `cannot copy the backups of VMs and containers to ${address}: ${failed.message}`,
-    hint: [failed.hint, withoutGuests].filter(Boolean).join('. '),
+    hint: sentences(failed.hint, withoutGuests),
   }))
 }

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {sentences} from '../../../domain/text/advice.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
 import type {AppEnvironment} from '../../../config/locations.js'
@@ -79,7 +80,7 @@ export function copyDestinationQuestions(
 
 /** Formats a failure as the reason for asking a question again. */
 export function refusalOf(result: Result<unknown, Failure>): string | undefined {
-  return result.isErr() ? [result.error.message, result.error.hint].filter(Boolean).join('. ') : undefined
+  return result.isErr() ? String(sentences(result.error.message, result.error.hint)) : undefined
 }
 
 export function encryptQuestion(noun: 'backups' | 'copies'): Question {

@@ -5,7 +5,7 @@ import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {draftText} from '../../config/draft.js'
 import {existingText, findAutopilotFile} from '../../config/load.js'
 import {checkNotAdopting} from '../../backup/removed.js'
@@ -105,9 +105,9 @@ export abstract class AddServiceCommand extends AddCommand {
     if (this.container === undefined) this.unwrap(await this.checkThisMachine())
     const hasConfig = this.hasConfig()
     if (root === undefined && !(hasConfig && storesFiles((await this.fileSettings()).backup))) {
-      const line = shellLine([this.config.bin, ...this.commandWords, ...this.argv, '--root'])
+      const line = homelab`${this.commandWords} ${this.argv} --root ~/backups`
       this.fail('usage', 'no folder for the backups is set yet', {
-        hint: `Name one, preferably on another disk: ${line} ~/backups`,
+        hint: prose`Name one, preferably on another disk: ${line}`,
       })
     }
 
@@ -150,7 +150,7 @@ export abstract class AddServiceCommand extends AddCommand {
         const same = current.services.find((other) => addressOf(other.host) === address && service.isSame(other))
         if (same !== undefined) {
           return fail('already-exists', `${folder} already belongs to the service ${same.name}`, {
-            hint: 'To change that service: homelab autopilot edit',
+            hint: prose`To change that service: ${homelab`autopilot edit`}`,
           })
         }
 
@@ -159,14 +159,14 @@ export abstract class AddServiceCommand extends AddCommand {
           .map((insertions) => [...insertions, {keys: ['services'], value: [entry]}])
       },
       test: (autopilot, _, warnings) => this.testService(service, autopilot, warnings),
-      next: ['back it up now', `backup run ${name}`],
+      next: ['back it up now', homelab`autopilot backup run ${name}`],
     }
   }
 
   private testService(
     {folder, name}: NewService,
     autopilot: Autopilot,
-    warnings: string[],
+    warnings: Prose[],
   ): ResultAsync<string, Failure> {
     const {drivers, programs, settings} = autopilot
     const service = settings.services.find((candidate) => candidate.name === name)!
@@ -174,7 +174,7 @@ export abstract class AddServiceCommand extends AddCommand {
     return safeTry(async function* () {
       if (!service.backup) {
         return fail('conflict', `${name} would not be backed up on schedule, because backup.enabled is false`, {
-          hint: 'To turn backups on: homelab autopilot edit',
+          hint: prose`To turn backups on: ${homelab`autopilot edit`}`,
         })
       }
 
@@ -214,7 +214,7 @@ function rootInsertions({backup}: AutopilotSettings, root: string | undefined): 
   if (storesFiles(backup)) {
     if (root === undefined || root === backup.root) return ok([])
     return fail('conflict', 'cannot use --root: the config file already says where to store file backups', {
-      hint: 'Omit --root. To store backups in a second destination: homelab autopilot add copy',
+      hint: prose`Omit --root. To store backups in a second destination: ${homelab`autopilot add copy`}`,
     })
   }
 

@@ -13,12 +13,13 @@ import {DEPLOYED_USER, isDeployedLogin, RESTORE_POOL, TEST_POOL, tokenOf} from '
 import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
+import {homelab} from '../../../domain/text/advice.js'
 
 /** The Proxmox role that the autopilot gets on the root ACL path `/`. */
 const BASE_ROLE = 'HomelabAutopilot'
 const OWN_ROLE = /^HomelabAutopilot(?:-[\da-f]{8})?$/
 const POOLS = [TEST_POOL, RESTORE_POOL]
-const COMMENT = 'Managed by homelab autopilot deploy'
+const COMMENT = `Managed by ${String(homelab`autopilot deploy`)}`
 
 /** The permissions that deployed autopilots currently have on the cluster. */
 interface Granted {

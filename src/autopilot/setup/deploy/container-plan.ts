@@ -9,6 +9,7 @@ import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {CONTAINERS} from '../../../services/create/container.js'
 import {planGuests} from '../../../services/create/create.js'
@@ -42,7 +43,7 @@ export function planContainer(
 ): ResultAsync<ContainerPlan, Failure> {
   if (pve.simulatesHosts)
     return errAsync(
-      notSimulated('run the autopilot in a container', 'To try it on this machine: homelab autopilot serve'),
+      notSimulated('run the autopilot in a container', prose`To try it on this machine: ${homelab`autopilot serve`}`),
     )
   const usual = {
     memory: GIB,
@@ -92,8 +93,7 @@ function existingStep(container: ExistingGuest): string {
  * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
  */
 export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
-  const hint =
-    'Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it): homelab autopilot deploy --program FILE'
+  const hint = prose`Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it): ${homelab`autopilot deploy --program FILE`}`
   if (named === undefined && !root.startsWith('/$bunfs/'))
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   const file = named === undefined ? process.execPath : path.resolve(cwd, named)

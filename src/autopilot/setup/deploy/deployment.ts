@@ -22,6 +22,7 @@ import {tokenOf} from '../../platforms/proxmox/deployed.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../../config/deployments.js'
 import {awakeTime} from '../../../domain/time/clock.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
 import {shareSigningKey} from './signing-key.js'
 import {DeployedAccess} from './access.js'
@@ -250,7 +251,7 @@ export class Deployment {
         deadline: awakeTime(pve.clock) + ANSWER_MS,
         late: (why) =>
           fail(why, `the autopilot in ${guestLabel(this.container)} does not respond`, {
-            hint: `To read its log: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,
+            hint: prose`To read its log: ${homelab`proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`}`,
           }),
       },
     )

@@ -11,7 +11,7 @@ import {digestOf} from '../../../config/autopilot-files.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
@@ -39,10 +39,6 @@ interface Forwarding {
   readonly command: BaseCommand
   readonly typed: TypedCommand
   readonly record: DeploymentRecord
-  /**
-   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
-   */
-  readonly fileWords: string
   connect(): Promise<Result<{readonly pve: Pve; readonly ssh: SshSettings | undefined}, Failure>>
 }
 
@@ -51,13 +47,13 @@ interface Forwarding {
  * start a second daemon or use a path on this machine, and with the failure of the connection if the container cannot be reached.
  */
 export async function forward(forwarding: Forwarding): Promise<Result<number, Failure>> {
-  const {command, fileWords, record, typed} = forwarding
+  const {command, record, typed} = forwarding
   const refusal = checkForwardable(forwarding)
   if (refusal.isErr()) return err(refusal.error)
   command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
   if (digestOf(record.file) !== record.digest) {
     await command.warning(
-      `${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: homelab autopilot deploy${fileWords}`,
+      prose`${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: ${homelab`autopilot deploy`}`,
     )
   }
 
@@ -67,25 +63,25 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
   if (ended.isOk()) return ended
   if (command.signal.aborted)
     return fail('interrupted', 'interrupted', {
-      hint: `To see which steps have finished: homelab autopilot runs${fileWords}`,
+      hint: prose`To see which steps have finished: ${homelab`autopilot runs`}`,
     })
   const {hint, message} = ended.error
   const fallback = 'If the container no longer exists, add --local to run the command on this machine'
   return err({
     ...ended.error,
     message: `cannot reach the autopilot in the container ${record.name}: ${message}`,
-    hint: hint === undefined ? fallback : `${hint}. ${fallback}`,
+    hint: hint === undefined ? fallback : prose`${hint}. ${fallback}`,
   })
 }
 
-function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding): Result<void, Failure> {
+function checkForwardable({record: {file, name}, typed}: Forwarding): Result<void, Failure> {
   const details = {container: name}
   if (DAEMONS.has(typed.id)) {
     return fail(
       'refused',
       `${file} is deployed to the container ${name}, so a second daemon would run every job twice`,
       {
-        hint: `To move the autopilot to this machine, first run: homelab autopilot deploy --remove${fileWords}. If the container no longer exists, add --local`,
+        hint: prose`To move the autopilot to this machine, first run: ${homelab`autopilot deploy --remove`}. If the container no longer exists, add --local`,
         details,
       },
     )
@@ -93,33 +89,27 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
 
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
-  const containerCommand = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
+  const containerCommand = homelab`proxmox lxc exec ${name} -- env HOME=/root ${PROGRAM} ${remoteArguments(typed)}`
   // For `recovery-kit`, suggest redirecting the output instead of using `--local`. A kit made from this machine's data
   // could be out of date.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
-    ? `To save the recovery kit on this machine, redirect the output: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
-    : `To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
+    ? prose`To save the recovery kit on this machine, redirect the output: ${homelab`${kit} > ${String(typed.flags['to'])}`}`
+    : prose`To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
   return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
     hint,
     details,
   })
 }
 
-function findContainer({
-  command,
-  connect,
-  fileWords,
-  record,
-  typed,
-}: Forwarding): ResultAsync<ContainerConnection, Failure> {
+function findContainer({command, connect, record, typed}: Forwarding): ResultAsync<ContainerConnection, Failure> {
   return safeTry(async function* () {
     const {pve, ssh} = yield* await connect()
     const container = yield* deployedContainer(pve, record.name)
     if (container === undefined) {
       return fail('not-found', 'the container does not exist', {
-        hint: `To recreate the container: homelab autopilot deploy${fileWords}. To remove the deployment: homelab autopilot deploy --remove${fileWords}`,
+        hint: prose`To recreate the container: ${homelab`autopilot deploy`}. To remove the deployment: ${homelab`autopilot deploy --remove`}`,
       })
     }
 

@@ -7,7 +7,7 @@ import {GROUP} from '../../../domain/entry/access.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {GrantRepository} from '../../../repositories/access/grants.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -56,7 +56,7 @@ export function deployedContainer(pve: Pve, name: string): ResultAsync<Guest | u
       'refused',
       `${guestLabel(other)} already exists, and there is no record that "autopilot deploy" created it`,
       {
-        hint: `If you restored this container from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
+        hint: prose`If you restored this container from a backup, run: ${homelab`autopilot deploy ${name} --adopt ${other.vmid}`}. Otherwise choose another name`,
         details: {reason: 'unrecorded-container', vmid: other.vmid},
       },
     )
@@ -173,7 +173,7 @@ function checkName(guest: Guest, name: string): Result<Guest, Failure> {
   }
 
   return fail('refused', `${guestLabel(guest)} must be named "${name}" to match the name of the autopilot deployment`, {
-    hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
+    hint: prose`To rename the container: ${homelab`proxmox lxc config set ${guest.vmid} hostname=${name}`}`,
   })
 }
 
@@ -198,7 +198,7 @@ function checkNotShared(
       'refused',
       `the autopilot's secrets would not be safe in ${label}, because other users have permissions on it: ${holders}`,
       {
-        hint: 'Remove the permissions that other users have on the container, or deploy to a new container: homelab autopilot deploy NAME --vmid VMID',
+        hint: prose`Remove the permissions that other users have on the container, or deploy to a new container: ${homelab`autopilot deploy NAME --vmid VMID`}`,
         details: {reason: 'shared-container', vmid},
       },
     )

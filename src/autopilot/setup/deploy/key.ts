@@ -35,6 +35,7 @@ import {
   type KnownHost,
   type ReachedHost,
 } from './ssh.js'
+import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 
 const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
 const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`
@@ -120,7 +121,7 @@ export class DeployedKey {
    * Removes the autopilot's SSH key from all recorded hosts, the nodes, and the hosts in the config file. Returns a
    * problem for each host that may still accept the key. Those hosts stay in the list, so the next call retries them.
    */
-  async revoke(): Promise<Result<readonly string[], Failure>> {
+  async revoke(): Promise<Result<readonly Prose[], Failure>> {
     const recorded = this.recorded()
     if (recorded.isErr()) return err(recorded.error)
     const members = await this.members()
@@ -197,10 +198,10 @@ export class DeployedKey {
   private async removeFrom(
     hosts: readonly ReachedHost[],
     members: readonly string[],
-  ): Promise<{host: ReachedHost; warning: string}[]> {
+  ): Promise<{host: ReachedHost; warning: Prose}[]> {
     // Root's authorized_keys is a link into the cluster file system, so removing the key on one node removes it on all.
     const isShared = ({label, node = ''}: ReachedHost): boolean => members.includes(node) && label.startsWith('root@')
-    const left: {host: ReachedHost; warning: string}[] = []
+    const left: {host: ReachedHost; warning: Prose}[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
       const removed = await revokeKeyOn(await this.routeTo(host), this.#names, this.#ssh, this.parts.batch)
@@ -209,10 +210,11 @@ export class DeployedKey {
         continue
       }
 
-      const warning =
-        `${host.label} may still accept the autopilot's SSH key: ${removed.error.message}. ` +
-        `Repeat this command later, or run: ${manualRemoval(host, this.#names)}. ` +
-        `If the host no longer exists, delete it from ${this.#hosts.file}`
+      const warning = sentences(
+        `${host.label} may still accept the autopilot's SSH key: ${removed.error.message}`,
+        prose`Repeat this command later, or run: ${manualRemoval(host, this.#names)}`,
+        `If the host no longer exists, delete it from ${this.#hosts.file}`,
+      )
       left.push({host, warning})
     }
 

@@ -10,6 +10,7 @@ import {DeployedAccess} from './access.js'
 import {Deployment, type DeployParts} from './deployment.js'
 import {isGone} from './identity.js'
 import {DeployedKey} from './key.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 interface Removal {
   readonly name: string
@@ -33,7 +34,7 @@ export async function removeDeployment(
   {found, flags, name, record, settings}: Removal,
 ): Promise<object> {
   const key = new DeployedKey(parts, settings, name)
-  const revokeKey = async (): Promise<readonly string[]> => {
+  const revokeKey = async (): Promise<readonly Prose[]> => {
     const problems = command.unwrap(await key.revoke())
     for (const problem of problems) await command.warning(problem)
     if (problems.length > 0) command.endWith(EXIT_CODES.partial)

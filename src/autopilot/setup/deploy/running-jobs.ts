@@ -5,6 +5,7 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {PAUSE_FILE} from '../../core/state/pause.js'
 import type {DeployedContainer} from './container.js'
@@ -57,7 +58,7 @@ export function waitForJobs(
     pauseMs: pollIntervalMs,
     late: (why) =>
       fail(why, `the autopilot in ${guestLabel(container)} is still running ${running}`, {
-        hint: `Try again later, or with a longer --timeout. To interrupt the job: homelab proxmox lxc exec ${container.vmid} -- systemctl stop homelab-autopilot`,
+        hint: prose`Try again later, or with a longer --timeout. To interrupt the job: ${homelab`proxmox lxc exec ${container.vmid} -- systemctl stop homelab-autopilot`}`,
       }),
   })
 }

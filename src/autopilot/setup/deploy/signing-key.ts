@@ -6,6 +6,7 @@ import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {SigningKey} from '../../destinations/signing.js'
 import type {DeployedContainer} from './container.js'
 import {FOLDER} from './files.js'
@@ -21,7 +22,7 @@ const KEY = /^[\w-]{43}$/
 export function shareSigningKey(
   inside: DeployedContainer,
   environment: AppEnvironment,
-  onWarning: ((text: string) => void) | undefined,
+  onWarning: ((text: Prose) => void) | undefined,
 ): ResultAsync<void, Failure> {
   const [local, remote] = [path.join(secretsFolder(environment), 'backup-key'), `${FOLDER}/secrets/backup-key`]
   const container = guestLabel(inside.place.container)
@@ -40,7 +41,7 @@ export function shareSigningKey(
       const former = `${local}.${environment.unique()}.old`
       fs.copyFileSync(local, former)
       onWarning?.(
-        `this machine now uses the signing key of ${container}; the previous key of this machine is in ${former}. Print the recovery kit again: homelab autopilot recovery-kit`,
+        prose`this machine now uses the signing key of ${container}; the previous key of this machine is in ${former}. Print the recovery kit again: ${homelab`autopilot recovery-kit`}`,
       )
     }
 

@@ -13,6 +13,7 @@ import {deployAllows, type AutopilotSettings} from '../../core/settings/settings
 import {nodeGrants} from './gate/policy.js'
 import {shortList, wrapped} from './grant-text.js'
 import type {AccessNeeds} from './needs.js'
+import {runOn, type Advice} from '../../../domain/text/advice.js'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 /**
@@ -252,9 +253,10 @@ export function revokeKeyOn(
 }
 
 /** Returns a shell command that removes the autopilot's SSH key from a host manually. */
-export function manualRemoval({target}: ReachedHost, {comment}: KeyNames): string {
+export function manualRemoval({target}: ReachedHost, {comment}: KeyNames): Advice {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
-  return shellLine(['ssh', ...port, target.host, `sed -i --follow-symlinks "/ ${comment}\\$/d" .ssh/authorized_keys`])
+  const script = `sed -i --follow-symlinks "/ ${comment}\\$/d" .ssh/authorized_keys`
+  return runOn('this-computer')`ssh ${port} ${target.host} ${script}`
 }
 
 function runRemoteScript(

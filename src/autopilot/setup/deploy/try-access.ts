@@ -18,6 +18,7 @@ import {shortList} from './grant-text.js'
 import {sorted} from './grants.js'
 import {namedHosts, type AccessNeeds, type Need, type PrivilegeNeed} from './needs.js'
 import {readNeeds} from './read-needs.js'
+import {inSequence, joinProse, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 
 const PARALLEL = 4
 const MAX_OUTPUT_BYTES = 2 ** 16
@@ -94,10 +95,10 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
 }
 
 /** Formats an access report: one line for everything that works, then each failure with its fix. */
-export function accessLines({results}: AccessReport): string[] {
+export function accessLines({results}: AccessReport): Prose[] {
   const working = results.flatMap((result) => (result.ok ? result.target : []))
   const failures = results.flatMap((result) =>
-    result.ok ? [] : [`${result.target}: ${result.error.message}`, result.error.hint ?? []].flat().join('\n  '),
+    result.ok ? [] : joinProse([`${result.target}: ${result.error.message}`, result.error.hint], '\n  '),
   )
   return [...(working.length > 0 ? [`access works: ${working.join(', ')}`] : []), ...failures]
 }
@@ -158,13 +159,13 @@ export function tryNode(
   return safeTry(async function* () {
     const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
     const login = `${target.user}@${target.host}`
-    const port = target.port === undefined ? '' : `-p ${target.port} `
+    const port = target.port === undefined ? [] : ['-p', target.port]
     const sudo = target.user === 'root' ? '' : ', and allow sudo without a password'
     const ran = await autopilot.programs.run(asRoot(target, nodeCommand('ping')), {mostBytes: MAX_OUTPUT_BYTES})
     return ran.mapErr((failed) => ({
       ...failed,
       message: `${failed.message} (needed for ${purposesOf(reasons)})`,
-      hint: `Authorize this machine's SSH key with: ssh-copy-id ${port}${login}${sudo}`,
+      hint: prose`Authorize this machine's SSH key with: ${runOn('this-computer')`ssh-copy-id ${port} ${login}`}${sudo}`,
     }))
   })
 }
@@ -199,9 +200,9 @@ function missingPrivileges(missing: readonly PrivilegeNeed[], login: string): Re
     return `${privilege} on ${shortList(needs.map(({path}) => path))} (needed for ${purposesOf(needs)})`
   })
   const grantee = {kind: login.includes('!') ? 'token' : 'user', id: login} as const
-  const commands = grantCommands([{path: '/', privileges}], 'AutopilotExtra', grantee).join(' && ')
+  const [first, ...others] = grantCommands([{path: '/', privileges}], 'AutopilotExtra', grantee)
   return fail('permission', `${login} lacks ${lacks.join('; ')}`, {
-    hint: `Run as an administrator: ${commands}. If your user or token already has an ACL entry on one of these paths, add the role to that entry instead`,
+    hint: prose`Run as an administrator: ${inSequence(first!, ...others)}. If your user or token already has an ACL entry on one of these paths, add the role to that entry instead`,
     details: {missing: missing.map(({path, privilege, purpose}) => ({path, privilege, purpose}))},
   })
 }

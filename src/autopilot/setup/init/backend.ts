@@ -5,6 +5,7 @@ import type {Programs} from '../../core/programs/program.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {hasArchives} from '../../platforms/files/backup-folders.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 type Backend = BackupSettings['backend']
 
@@ -20,8 +21,7 @@ const INSTALLERS = [
   {manager: 'brew', commands: ['brew install restic']},
 ] as const
 
-const WITHOUT_RESTIC =
-  'restic is not installed, so each backup of files is a full archive, and about 30 are kept. To store only changes, install restic and set "backend: restic" before the first backup: homelab autopilot edit'
+const WITHOUT_RESTIC = prose`restic is not installed, so each backup of files is a full archive, and about 30 are kept. To store only changes, install restic and set "backend: restic" before the first backup: ${homelab`autopilot edit`}`
 
 interface BackendChoice {
   readonly backend?: Backend | undefined

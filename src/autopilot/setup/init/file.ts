@@ -20,7 +20,7 @@ export function fileToWrite(
     // A recovery never overwrites a config file, so a new one would take the place of the recovered one.
     if (replace) return ok(newFile)
     return fail('refused', 'a recovery has not installed its config file yet', {
-      hint: 'To finish it, run the same "homelab autopilot recover" command again. To start over, add --replace',
+      hint: 'To finish it, run the same "autopilot recover" command again. To start over, add --replace',
     })
   }
 

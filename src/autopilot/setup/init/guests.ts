@@ -7,6 +7,7 @@ import {
   type AutopilotInventory,
 } from '../../platforms/proxmox/discovery.js'
 import type {AnswerFlags} from './flags.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 /** Proposes the guests and storages of a new config file. Ends the command if the flags do not fit the cluster. */
 export async function draftGuests(
@@ -17,7 +18,7 @@ export async function draftGuests(
   const found = await command.unwrap(inventory.draft(storage ?? fallback, exceptMatcher(except)))
   if (jobsOnly && found.coverage === undefined) {
     command.fail('not-found', '--jobs-only needs an enabled Proxmox backup job, but this login sees none', {
-      hint: 'To list the jobs: homelab proxmox job list',
+      hint: prose`To list the jobs: ${homelab`proxmox job list`}`,
     })
   }
 

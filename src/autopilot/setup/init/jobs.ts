@@ -1,6 +1,7 @@
 import {ok} from 'neverthrow'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted} from '../../../domain/text/lines.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {LAST_JOB} from '../../backup/catalog/audited.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
@@ -45,14 +46,14 @@ export function jobLines({coverage, services}: AutopilotDraft): string[] {
 }
 
 /** Says what happens to the guests that the existing jobs miss. Empty if there are no such guests, or no jobs. */
-export function missedGuestLines({coverage, services, storage}: AutopilotDraft): string[] {
+export function missedGuestLines({coverage, services, storage}: AutopilotDraft): Prose[] {
   const missed = services.filter((service) => needsOwnBackup(service))
   if (coverage === undefined || missed.length === 0) return []
   const plan =
     storage === undefined
-      ? 'The autopilot will report that as a problem. To see the fix: homelab proxmox backup audit'
+      ? prose`The autopilot will report that as a problem. To see the fix: ${homelab`proxmox backup audit`}`
       : `The autopilot will back ${missed.length === 1 ? 'it' : 'them'} up.`
-  return [`No job backs up ${namesOf(missed)}. ${plan}`]
+  return [prose`No job backs up ${namesOf(missed)}. ${plan}`]
 }
 
 /**

@@ -6,7 +6,7 @@ import {problemsOf} from '../../../cli/storage/table.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkNewStorage, flagOf, type NewStorage, type StorageValues} from '../../../domain/storage/new-storage.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, runOn, type Advice} from '../../../domain/text/advice.js'
 import {StorageChangeService} from '../../../services/storage/change.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
@@ -43,7 +43,7 @@ export async function offerStorages(
     const problem = `the cluster has no storage for ${path ?? `datastore ${datastore} on ${server}`}`
     if (!isTrusted)
       command.note(
-        `no storage is added from ${file}, which is not approved; to approve it: homelab config trust ${shellWord(file)}`,
+        prose`no storage is added from ${file}, which is not approved; to approve it: ${homelab`config trust ${file}`}`,
       )
     if (isTrusted && mayAsk && command.prompt.possible) {
       command.note(problem)
@@ -53,7 +53,7 @@ export async function offerStorages(
       }
     }
 
-    await command.warning(`${problem}. To add it: ${addCommand(request, context)}`)
+    await command.warning(prose`${problem}. To add it: ${addCommand(request, context)}`)
     missing.push(request.storage)
     if (path === undefined)
       command.note('that command asks for the password; in a script, add --password-stdin and --fingerprint')
@@ -73,12 +73,12 @@ function requestFor({type, values}: DeclaredStorage, usedNames: ReadonlySet<stri
   return {storage, type, values: {...defaults, ...values, content: 'backup'}}
 }
 
-function addCommand({storage, type, values}: NewStorage, context: string | undefined): string {
+function addCommand({storage, type, values}: NewStorage, context: string | undefined): Advice {
   // The form --flag=value keeps a value that starts with a dash from becoming a flag.
   const flags = Object.entries<StorageValues[string]>({...values, ...defined({context})})
     .filter(([, value]) => value !== false)
     .map(([option, value]) => (value === true ? flagOf(option) : `${flagOf(option)}=${value}`))
-  return `homelab proxmox storage add ${shellLine([type, storage, ...flags])}`
+  return homelab`proxmox storage add ${type} ${storage} ${flags}`
 }
 
 async function addStorage(command: BaseCommand, autopilot: Autopilot, request: NewStorage): Promise<void> {
@@ -97,7 +97,9 @@ async function addStorage(command: BaseCommand, autopilot: Autopilot, request: N
 
 async function withFingerprint(command: BaseCommand, values: StorageValues): Promise<StorageValues> {
   if ('fingerprint' in values) return values
-  command.note('to see the fingerprint, run on the backup server: proxmox-backup-manager cert info')
+  command.note(
+    prose`to see the fingerprint, run on the backup server: ${runOn('host')`proxmox-backup-manager cert info`}`,
+  )
   const answer = await ask(command, 'Fingerprint (Enter if the nodes trust the certificate):')
   // People paste the whole line of that command.
   const fingerprint = answer?.replace(/^Fingerprint \(sha256\): */i, '')

@@ -5,6 +5,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {guestLabel, guestArgumentFor, nameOf} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {storageLabel} from '../../destinations/estimate/capacity.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
@@ -48,7 +49,7 @@ export function initQuestions(
     ...copyDestinationQuestions(
       '--copy-to',
       async (answers) => [
-        {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
+        {value: '', text: 'Not now', details: String(prose`to add one later: ${homelab`autopilot add copy`}`)},
         ...storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best),
         ...(await diskChoices(answers['--root'] ?? [])),
       ],
@@ -73,7 +74,7 @@ const copiesToFolder = (answers: Answers): boolean => /^[./~]/.test(answers['--c
  */
 function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
   const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
-  const no = {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add folder'}
+  const no = {value: '', text: 'Not now', details: String(prose`to add one later: ${homelab`autopilot add folder`}`)}
   return [
     {
       key: '?folder',
@@ -95,7 +96,11 @@ function alertQuestions(): readonly Question[] {
       choices: () => [
         {value: 'phone', text: 'On my phone', details: 'with the free ntfy app; no account is needed'},
         {value: 'mail', text: 'By email', details: 'needs an SMTP server and its login'},
-        {value: '', text: 'Not now', details: 'for Telegram, Discord and others: homelab autopilot add alert'},
+        {
+          value: '',
+          text: 'Not now',
+          details: String(prose`for Telegram, Discord and others: ${homelab`autopilot add alert`}`),
+        },
       ],
     },
     {...ntfyServerQuestion('--ntfy-server'), when: (answers) => answers['--notify']?.[0] === 'phone'},

@@ -6,6 +6,7 @@ import type {Choice} from '../../../cli/terminal/questions.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
 import {backupVerdict, copyVerdict, serviceStatus} from '../../backup/catalog/status.js'
@@ -34,8 +35,6 @@ export interface Setup {
   readonly backupArgs: readonly string[] | undefined
   /** The flags that select the config file, passed to the follow-up commands that `autopilot init` runs. */
   readonly fileArgs: readonly string[]
-  /** The flags that select the config file, as text to append to suggested commands. */
-  readonly fileWords: string
 }
 
 /**
@@ -43,7 +42,7 @@ export interface Setup {
  */
 interface Proof {
   readonly fields: object
-  readonly lines: readonly string[]
+  readonly lines: readonly Prose[]
   readonly isOk: boolean
 }
 
@@ -112,7 +111,7 @@ export async function askStartPlan(
 export async function runStartPlan(
   setup: Setup,
   {daemon, firstBackup}: StartPlan,
-): Promise<{fields: object; lines: readonly string[]; failures: readonly string[]}> {
+): Promise<{fields: object; lines: readonly Prose[]; failures: readonly Prose[]}> {
   const proofs: Proof[] = []
   // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
   // has the access it needs.
@@ -129,25 +128,23 @@ export async function runStartPlan(
 }
 
 /** Saves the recovery kit in the home folder if the user wants that, and returns the last lines of the setup. */
-export async function kitLines(setup: Setup, savesKit: boolean): Promise<string[]> {
+export async function kitLines(setup: Setup, savesKit: boolean): Promise<Prose[]> {
   const file = path.join(setup.home, 'homelab-recovery-kit.html')
   const isSaved = savesKit && (await runStep(setup, 'recovery-kit', '--html', '--to', file, '--yes')) === 0
   return [
     'Last step: print the recovery kit, and keep it away from this machine.',
     'You need it to restore your backups if this machine is lost.',
-    isSaved
-      ? `  Print ${file}, then delete it.`
-      : `  homelab autopilot recovery-kit${setup.fileWords} --html > kit.html`,
+    isSaved ? `  Print ${file}, then delete it.` : prose`  ${homelab`autopilot recovery-kit --html > kit.html`}`,
   ]
 }
 
 async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
-  const {autopilot, fileWords} = setup
+  const {autopilot} = setup
   const {settings, state, timing} = autopilot
   const start = timing.now()
-  const proof = (outcome: string, isOk: boolean): Proof => ({
+  const proof = (outcome: Prose, isOk: boolean): Proof => ({
     fields: {firstBackup: isOk ? 'ok' : 'failed'},
-    lines: [`first backup: ${outcome}`],
+    lines: [prose`first backup: ${outcome}`],
     isOk,
   })
   const exitCode = await runStep(setup, 'backup:run', ...names)
@@ -160,13 +157,12 @@ async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
   const areStored = [...done].every((name) => state.lastStep(name, 'backup')?.outcome === 'ok')
   // `backup run` also fails if only a copy does.
   if (exitCode !== 0 && !(areStored && failed.length > 0)) {
-    const words = ['run', ...names].join(' ')
-    return proof(`failed, see above. To try again: homelab autopilot backup ${words}${fileWords}`, false)
+    return proof(prose`failed, see above. To try again: ${homelab`autopilot backup run ${names}`}`, false)
   }
 
   if (failed.length === 0) return proof(backupOutcome(autopilot, done), true)
   const count = targets.length === 1 ? 'the copy failed' : `${failed.length} of ${targets.length} copies failed`
-  return proof(`${count}, see above. To try again: homelab autopilot backup copy${fileWords}`, false)
+  return proof(prose`${count}, see above. To try again: ${homelab`autopilot backup copy`}`, false)
 }
 
 /**
@@ -186,29 +182,28 @@ function backupOutcome(autopilot: Autopilot, done: ReadonlySet<string>): string 
 }
 
 async function deploy(setup: Setup): Promise<Proof> {
-  if ((await runStep(setup, 'deploy')) !== 0)
-    return notRunning(`To try again: homelab autopilot deploy${setup.fileWords}`)
+  if ((await runStep(setup, 'deploy')) !== 0) return notRunning(prose`To try again: ${homelab`autopilot deploy`}`)
   const isOk = (await runStep(setup, 'dashboard')) === 0
-  const newLinkHint = `For a new link: homelab autopilot dashboard${setup.fileWords}`
-  const link = isOk ? `the login link is above. ${newLinkHint}` : newLinkHint
+  const newLinkHint = prose`For a new link: ${homelab`autopilot dashboard`}`
+  const link = isOk ? prose`the login link is above. ${newLinkHint}` : newLinkHint
   return {
     fields: {daemon: {running: true, survivesLogout: true}},
-    lines: ['daemon: running in its container', `dashboard: ${link}`],
+    lines: ['daemon: running in its container', prose`dashboard: ${link}`],
     isOk,
   }
 }
 
 async function install(setup: Setup): Promise<Proof> {
-  const {autopilot, command, fileWords} = setup
+  const {autopilot, command} = setup
   if (!(await hasSystemd(autopilot.programs))) {
     return notRunning(
-      `This machine has no running systemd, so no service was installed. To run the autopilot until you log out: homelab autopilot serve${fileWords}`,
+      prose`This machine has no running systemd, so no service was installed. To run the autopilot until you log out: ${homelab`autopilot serve`}`,
     )
   }
 
   const exitCode = await runStep(setup, 'install', '--start')
   if (exitCode !== 0 && exitCode !== EXIT_CODES.partial)
-    return notRunning(`To try again: homelab autopilot install --start${fileWords}`)
+    return notRunning(prose`To try again: ${homelab`autopilot install --start`}`)
   command.progress.start('wait for the daemon')
   const {runtime, signal} = command
   const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {
@@ -219,8 +214,7 @@ async function install(setup: Setup): Promise<Proof> {
     late: () => undefined,
   })
   command.progress.stop()
-  if (address === undefined)
-    return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
+  if (address === undefined) return notRunning(prose`The service did not start. To see why: ${homelab`autopilot logs`}`)
   // Without systemd lingering (`loginctl enable-linger`), the daemon stops at logout. `autopilot install --start` then
   // prints the fix and exits with a nonzero code.
   const survivesLogout = exitCode === 0
@@ -239,8 +233,8 @@ async function install(setup: Setup): Promise<Proof> {
   }
 }
 
-function notRunning(advice: string): Proof {
-  return {fields: {daemon: {running: false}}, lines: [`daemon: not running. ${advice}`], isOk: false}
+function notRunning(advice: Prose): Proof {
+  return {fields: {daemon: {running: false}}, lines: [prose`daemon: not running. ${advice}`], isOk: false}
 }
 
 /** Runs another autopilot command, and returns its exit code. Its output goes to stderr, so that stdout has only one result. */

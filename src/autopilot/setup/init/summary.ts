@@ -5,11 +5,12 @@ import type {AutopilotSettings, BackupSettings} from '../../core/settings/settin
 import {isEncrypted, isInCluster} from '../../core/settings/target.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {jobLines, missedGuestLines, scheduleText} from './jobs.js'
+import {joinProse, type Prose} from '../../../domain/text/advice.js'
 
 /** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {
   readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
-  readonly summary: string
+  readonly summary: Prose
 }
 
 /**
@@ -35,7 +36,7 @@ export function writtenOf(
   ]
   return {
     result: {file, services, ...(storage !== undefined && {storage}), ...(jobs.length > 0 && {jobs})},
-    summary: lines.join('\n'),
+    summary: joinProse(lines, '\n'),
   }
 }
 

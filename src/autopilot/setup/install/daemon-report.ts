@@ -2,7 +2,7 @@ import os from 'node:os'
 
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
@@ -12,12 +12,12 @@ import {daemonText} from './install.js'
 export async function reportDaemon(
   command: BaseCommand,
   autopilot: Autopilot,
-  {fileWords, isLocal, isTable}: {readonly fileWords: string; readonly isLocal: boolean; readonly isTable: boolean},
+  {isLocal, isTable}: {readonly isLocal: boolean; readonly isTable: boolean},
 ): Promise<'running' | 'stopped'> {
   const processId = autopilot.state.daemons.find()?.processId
   const deployed = processId === undefined && !isLocal ? await unrecordedDeployment(autopilot) : undefined
   if (deployed !== undefined) await command.warning(deployed)
-  else if (isTable) command.note(daemonText(processId, fileWords, command.runtime.platform))
+  else if (isTable) command.note(daemonText(processId, command.runtime.platform))
   return processId === undefined ? 'stopped' : 'running'
 }
 
@@ -26,7 +26,7 @@ export async function reportDaemon(
  * another machine deployed it. Commands are not forwarded to such a container, because it might use a different config
  * file.
  */
-async function unrecordedDeployment(autopilot: Autopilot): Promise<string | undefined> {
+async function unrecordedDeployment(autopilot: Autopilot): Promise<Prose | undefined> {
   if (!autopilot.settings.monitoring.cluster) return undefined
   const listed = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources('vm'))
   const guests = listed.isOk() ? listed.value.guests : []
@@ -34,5 +34,5 @@ async function unrecordedDeployment(autopilot: Autopilot): Promise<string | unde
     ({name, status, tags}) => tags.includes(DEPLOYED_TAG) && status === 'running' && name !== os.hostname(),
   )
   if (found === undefined) return undefined
-  return `this status covers only this machine, but an autopilot runs in ${guestLabel(found)}. If that container uses the same config file, connect to it with: homelab autopilot deploy ${shellWord(found.name ?? '')}`
+  return prose`this status covers only this machine, but an autopilot runs in ${guestLabel(found)}. If that container uses the same config file, connect to it with: ${homelab`autopilot deploy ${found.name ?? []}`}`
 }

@@ -5,11 +5,9 @@ import path from 'node:path'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, joinProse, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import {systemdUnit} from './systemd-unit.js'
-import {LISTEN_ON_NETWORK} from '../../cli/serve.js'
-
 const NAME = 'homelab-autopilot'
 /**
  * Environment variables that are copied to the systemd unit, so that the daemon uses the same config and state folders
@@ -21,15 +19,16 @@ const PASSED_VARIABLES = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG
  */
 const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
 
-const LINGER = 'loginctl enable-linger  # keeps the service running after you log out'
+const local = runOn('this-computer')
+const LINGER = prose`${local`loginctl enable-linger`}  # keeps the service running after you log out`
 
 interface Unit {
   readonly file: string
   readonly text: string
   /** The commands that start the autopilot's systemd unit. */
-  readonly next: readonly string[]
+  readonly next: readonly Prose[]
   /** The command that restarts the autopilot's systemd unit if it is running. */
-  readonly restart: string
+  readonly restart: Prose
 }
 
 /**
@@ -65,8 +64,8 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
       },
       ...(isRoot && {user: 'root'}),
     }),
-    restart: `${control} try-restart ${NAME}`,
-    next: [`${control} daemon-reload`, `${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
+    restart: local`${control} try-restart ${NAME}`,
+    next: [local`${control} daemon-reload`, local`${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
   }
 }
 
@@ -75,8 +74,8 @@ export function hasUnit(environment: AppEnvironment): boolean {
   return fs.existsSync(unitFor([], environment).file)
 }
 
-function systemctl(uid: AppEnvironment['uid']): string {
-  return uid === 0 ? 'systemctl' : 'systemctl --user'
+function systemctl(uid: AppEnvironment['uid']): string[] {
+  return uid === 0 ? ['systemctl'] : ['systemctl', '--user']
 }
 
 /**
@@ -86,7 +85,7 @@ function systemctl(uid: AppEnvironment['uid']): string {
 export function removeUnit(programs: Programs, environment: AppEnvironment): ResultAsync<void, Failure> {
   const {file} = unitFor([], environment)
   const control = (words: string) =>
-    programs.run({command: 'sh', args: ['-c', `${systemctl(environment.uid)} ${words}`]})
+    programs.run({command: 'sh', args: ['-c', `${systemctl(environment.uid).join(' ')} ${words}`]})
   return safeTry(async function* () {
     const isManaged = await hasSystemd(programs)
     if (isManaged) yield* await control(`disable --now ${NAME}`)
@@ -116,11 +115,11 @@ export async function startUnit(
   {next}: Unit,
   programs: Programs,
   {env, uid}: Pick<AppEnvironment, 'env' | 'uid'>,
-): Promise<Result<string | undefined, Failure>> {
+): Promise<Result<Prose | undefined, Failure>> {
   for (const line of next.filter((command) => command !== LINGER)) {
-    const done = await programs.run({command: 'sh', args: ['-c', line]})
+    const done = await programs.run({command: 'sh', args: ['-c', String(line)]})
     if (done.isErr()) {
-      const hint = `The systemd unit is installed, but the service is not running. To start it: ${next.join('; ')}`
+      const hint = prose`The systemd unit is installed, but the service is not running. To start it: ${joinProse(next, '; ')}`
       return err({...done.error, hint})
     }
   }
@@ -132,31 +131,30 @@ export async function startUnit(
   const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
   if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
   const reason = enabled.isErr() ? enabled.error.message : 'loginctl reports that lingering is off'
-  const fix = `sudo loginctl enable-linger ${shellWord(env['USER'] ?? String(uid))}`
+  const fix = local`sudo loginctl enable-linger ${env['USER'] ?? String(uid)}`
   return ok(
-    `the autopilot will stop when you log out and will not start at boot, because systemd lingering could not be enabled for your user (${reason}). To fix that: ${fix}`,
+    prose`the autopilot will stop when you log out and will not start at boot, because systemd lingering could not be enabled for your user (${reason}). To fix that: ${fix}`,
   )
 }
 
 /**
  * Returns a hint on how to make the dashboard reachable from a phone.
- * @param fileWords the flag `--file FILE`, or an empty string
  */
-export function phoneAccessText(environment: AppEnvironment, fileWords: string): string {
+export function phoneAccessText(environment: AppEnvironment): Prose {
+  const everywhere = '0.0.0.0:8417'
   const step = hasUnit(environment)
-    ? 'run: homelab autopilot install --start'
-    : 'stop the daemon and run: homelab autopilot serve'
-  return `only this machine can open the dashboard, so alerts have no links to it. To open it on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`
+    ? prose`run: ${homelab`autopilot install --start --listen ${everywhere}`}`
+    : prose`stop the daemon and run: ${homelab`autopilot serve --listen ${everywhere}`}`
+  return prose`only this machine can open the dashboard, so alerts have no links to it. To open it on your phone, ${step}`
 }
 
 /**
  * Returns a message that says whether the daemon is running, and if not, how to start it.
  * @param processId the daemon's PID; undefined if it is not running
- * @param fileWords the flag `--file FILE`, or an empty string
  */
-export function daemonText(processId: number | undefined, fileWords: string, platform: NodeJS.Platform): string {
-  const start = platform === 'linux' ? 'install --start' : 'deploy'
+export function daemonText(processId: number | undefined, platform: NodeJS.Platform): Prose {
+  const start = platform === 'linux' ? homelab`autopilot install --start` : homelab`autopilot deploy`
   return processId === undefined
-    ? `no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: homelab autopilot ${start}${fileWords}`
+    ? prose`no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: ${start}`
     : `the daemon is running (process ${processId})`
 }

@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {removedService, type OwnBackups} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -13,7 +14,7 @@ export function serviceToDelete({name, service}: Entry, isDeployed: boolean): Re
   if (service === undefined) return fail('usage', '--delete-backups works only with a folder or another service')
   if (isInCluster(service))
     return fail('not-supported', `cannot delete the backups of ${name}, because it is a Proxmox guest`, {
-      hint: 'Omit --delete-backups, and use homelab proxmox backup delete',
+      hint: prose`Omit --delete-backups, and use ${homelab`proxmox backup delete`}`,
     })
   if (isDeployed)
     return fail('not-supported', 'cannot delete the backups of a deployed autopilot', {
@@ -26,9 +27,9 @@ export function serviceToDelete({name, service}: Entry, isDeployed: boolean): Re
  * Forgets a service if all its backups are deleted, and otherwise returns sentences about the remaining ones.
  * @param name the name under which the backups are stored
  */
-export function finishDeletion({catalog}: Autopilot, name: string, done: readonly OwnBackups[]): string[] {
+export function finishDeletion({catalog}: Autopilot, name: string, done: readonly OwnBackups[]): Prose[] {
   if (done.some(({obstacle}) => obstacle !== undefined))
-    return [`To try again: homelab autopilot remove ${name} --delete-backups`]
+    return [prose`To try again: ${homelab`autopilot remove ${name} --delete-backups`}`]
   if (catalog.hasReplicas(name))
     return ['More backups may remain on a disk that you swapped, or at a destination that you removed.']
   catalog.forgetService(name)

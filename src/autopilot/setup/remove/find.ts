@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
+import {homelab, joinProse, prose} from '../../../domain/text/advice.js'
 import {findRemoved} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {localPath} from '../../core/programs/paths.js'
@@ -53,8 +54,8 @@ export async function findEntry(
   const addresses = /[/:]/.test(typed) ? [typed, localPath(typed, environment)] : []
   const matches = entries.filter(({address = '', name}) => name === typed || addresses.includes(address))
   if (matches.length > 1) {
-    const commands = matches.map(({kinds, name}) => `homelab autopilot remove ${kinds[0]} ${name}`)
-    return fail('conflict', `"${typed}" is ambiguous`, {hint: `Use ${commands.join(' or ')}`})
+    const commands = matches.map(({kinds, name}) => homelab`autopilot remove ${kinds[0]!} ${name}`)
+    return fail('conflict', `"${typed}" is ambiguous`, {hint: prose`Use ${joinProse(commands, ' or ')}`})
   }
 
   if (matches[0] !== undefined) return ok(matches[0])
@@ -74,14 +75,14 @@ export function checkDeployedGuest({settings}: Autopilot, {kinds, name, service}
   if (service === undefined || !kinds.includes('service') || !isInCluster(service)) return ok()
   if (settings.guests === undefined || settings.guests.listed.some((listed) => listed.name === name)) return ok()
   return fail('not-supported', `cannot remove ${name}, because the autopilot is deployed with "guests: all"`, {
-    hint: 'A deleted guest stays listed, and needs no action. To stop the backups of a living guest, list its VMID under "except": homelab autopilot edit',
+    hint: prose`A deleted guest stays listed, and needs no action. To stop the backups of a living guest, list its VMID under "except": ${homelab`autopilot edit`}`,
   })
 }
 
 /** Returns the services, copy destinations and notification channels as choices for a prompt. */
 export function entryChoices(autopilot: Autopilot, environment: AppEnvironment): {value: string; text: string}[] {
   return entriesOf(autopilot, undefined, environment).flatMap(({address, kinds, name}) =>
-    kinds.includes('check') ? [] : {value: name, text: `${name}  ${kinds[0]} ${withoutLogin(address ?? '')}`.trim()},
+    kinds.includes('check') ? [] : {value: name, text: `${name}  ${kinds[0]!} ${withoutLogin(address ?? '')}`.trim()},
   )
 }
 

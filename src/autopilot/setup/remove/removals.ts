@@ -4,7 +4,7 @@ import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, nameOf} from '../../../domain/guest.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {subjectOf} from '../../backup/finding-alerts.js'
 import {removeService, type TextEdit} from '../../config/entries.js'
 import {removeAt, sectionPath, servicePath, valueAt, valuesOf, type Path} from '../../config/insert.js'
@@ -28,7 +28,7 @@ export interface Removal {
   readonly name: string
   readonly edit: TextEdit
   /** Sentences about what stays, and how to use it. */
-  readonly notes: readonly string[]
+  readonly notes: readonly Prose[]
   /** Runs before the config file is saved. */
   prepare?(): void
   /**
@@ -55,17 +55,17 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
     const hasNamesake = guests.some((other) => other !== living && other.name === living.name)
     const entry = hasNamesake ? living.vmid : nameOf(living)
     return fail('refused', `cannot remove ${name}, because ${guestLabel(living)} exists and "guests: all" covers it`, {
-      hint: `Add ${entry} to "except" in the config file to stop its backups: homelab autopilot edit`,
+      hint: prose`Add ${entry} to "except" in the config file to stop its backups: ${homelab`autopilot edit`}`,
     })
   }
 
   const stored = storedName(service)
   const notes = isInCluster(service)
-    ? ['No guest or backup is deleted. To list the backups: homelab proxmox backup list']
+    ? [prose`No guest or backup is deleted. To list the backups: ${homelab`proxmox backup list`}`]
     : [
         stored === name ? 'Its backups stay.' : `Its backups stay, under their original name ${stored}.`,
-        `To restore them: homelab autopilot restore ${stored} --to DIR`,
-        `To delete them: homelab autopilot remove ${stored} --delete-backups`,
+        prose`To restore them: ${homelab`autopilot restore ${stored} --to DIR`}`,
+        prose`To delete them: ${homelab`autopilot remove ${stored} --delete-backups`}`,
       ]
   return checkIdle(autopilot, name).map(() => ({
     noun: 'service',
@@ -108,7 +108,7 @@ export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, env
   const movedTo = typeof password === 'string' && unusedSecretFile(`autopilot-${name}-repository_password`, environment)
   const passwordFile = movedTo || entry['repository_password_file']
   const address = withoutLogin(repository ?? root ?? storage ?? name)
-  const flag = typeof passwordFile === 'string' ? ` --password-file ${shellWord(passwordFile)}` : ''
+  const flag = typeof passwordFile === 'string' ? ['--password-file', passwordFile] : []
   return {
     noun: 'destination',
     name,
@@ -118,7 +118,7 @@ export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, env
       ...(copy.backup.repositoryPassword === undefined
         ? []
         : ['Keep their password, because they cannot be read without it.']),
-      `To use them again: homelab autopilot add copy ${shellWord(address)}${flag}`,
+      prose`To use them again: ${homelab`autopilot add copy ${address} ${flag}`}`,
     ],
     prepare() {
       if (movedTo) writeSecret(movedTo, password, environment)
@@ -147,7 +147,9 @@ export function channelRemoval(autopilot: Autopilot, channel: Channel, environme
     name,
     edit,
     notes:
-      settings.channels.length > 1 ? [] : ['No channel is left for alerts. To add one: homelab autopilot add alert'],
+      settings.channels.length > 1
+        ? []
+        : [prose`No channel is left for alerts. To add one: ${homelab`autopilot add alert`}`],
     finish(texts) {
       autopilot.part(Outbox).dismissChannel(channel)
       for (const file of secrets)

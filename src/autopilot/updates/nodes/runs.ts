@@ -15,6 +15,7 @@ import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import {homelab, prose, sentences} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Step} from '../../core/state/state.js'
 import {interruptedSteps} from '../../core/runs/history.js'
@@ -112,7 +113,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
     const {phase} = interrupted.result
     const nodeName = interrupted.service.slice(PREFIX.length)
     return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
-      hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
+      hint: prose`${NODE_STATE_BY_PHASE[phase]}. To continue: ${homelab`autopilot resume ${interrupted.run}`}`,
       details: {run: interrupted.run},
     })
   }
@@ -297,13 +298,13 @@ const NODE_STATE_BY_PHASE: Readonly<Record<UpgradePhase, string>> = {
 function stopped(run: string, node: string, phase: UpgradePhase, {details, hint, kind, message}: Failure): Failure {
   const remedy =
     phase === 'restart'
-      ? (hint ?? `Check the console of ${node}. To power it on: homelab proxmox node wake ${node}`)
+      ? (hint ?? prose`Check the console of ${node}. To power it on: ${homelab`proxmox node wake ${node}`}`)
       : hint
-  const hints = [NODE_STATE_BY_PHASE[phase], remedy, `To continue: homelab autopilot resume ${run}`]
+  const hints = [NODE_STATE_BY_PHASE[phase], remedy, prose`To continue: ${homelab`autopilot resume ${run}`}`]
   return {
     kind,
     message: `the upgrade of ${node} stopped: ${message}`,
-    hint: hints.filter((text) => text !== undefined).join('. '),
+    hint: sentences(...hints),
     details: {...details, node, phase},
   }
 }

@@ -24,8 +24,8 @@ import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
 import {takesMemory} from '../../../domain/placement/facts.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
 import {counted, trimmedLines} from '../../../domain/text/lines.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'
 import {NodeRepository} from '../../../repositories/node/nodes.js'
@@ -210,7 +210,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
    * Returns advice for an APT repository that cannot be read. If the node uses the Proxmox enterprise repository
    * without a subscription, suggests the no-subscription repository.
    */
-  private async remedy(node: string, {hint}: Failure): Promise<string | undefined> {
+  private async remedy(node: string, {hint}: Failure): Promise<Prose | undefined> {
     const info = this.pve.repository(NodeInfoRepository)
     const known = await ResultAsync.combine([info.packageSources(node), info.subscription(node)] as const)
     const [finding] = known.match(
@@ -219,7 +219,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     )
     return finding?.fix === undefined
       ? hint
-      : `To use the package repository that needs no subscription: ${finding.fix}`
+      : prose`To use the package repository that needs no subscription: ${finding.fix}`
   }
 
   private drainPlan(node: string, {shutDownBlocked, withLocalDisks}: UpgradeRules) {
@@ -261,7 +261,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return this.cluster.status().andThen(({cluster, members}) =>
       cluster === undefined || members.length < 2
         ? fail('refused', 'the cluster has only one node, so its guests cannot be migrated for an upgrade', {
-            hint: 'Upgrade the node manually (apt update && apt dist-upgrade), then: homelab proxmox node reboot',
+            hint: prose`Upgrade the node manually (${runOn('node')`apt update && apt dist-upgrade`}), then: ${homelab`proxmox node reboot`}`,
           })
         : ResultAsync.combine([
             this.nodes.votes(),
@@ -323,6 +323,6 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
  */
 function noMaintenance(node: string, {message}: Failure): Failure {
   return failure('refused', `cannot put ${node} into maintenance mode, so HA keeps its guests there: ${message}`, {
-    hint: `Run this on a node as root, then try again: ${shellLine(maintenanceCommand(node, true))}`,
+    hint: prose`Run this on a node as root, then try again: ${runOn('node')`${maintenanceCommand(node, true)}`}`,
   })
 }

@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {keepsQuorum, type QuorumDevice} from '../../../domain/cluster/votes.js'
 import type {ClusterMember} from '../../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'
 
 /** The risks that the user has agreed to take when upgrading a node. */
@@ -107,7 +108,7 @@ export function nextUpgradeStep(
   if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
   if (activity.guests.length > 0) {
     return fail('refused', `guests were started on ${node} during its upgrade: ${activity.guests.join(', ')}`, {
-      hint: `Migrate those guests first: homelab proxmox node drain ${node}`,
+      hint: prose`Migrate those guests first: ${homelab`proxmox node drain ${node}`}`,
     })
   }
 
@@ -121,11 +122,11 @@ export function quorumRisk(
   rules: Pick<UpgradeRules, 'allowQuorumLoss'>,
 ): Failure | undefined {
   const {device, hasHa, members, quorate, votes} = cluster
-  const refuse = (message: string, hint: string): Failure => ({kind: 'no-quorum', message, hint})
+  const refuse = (message: string, hint: Prose): Failure => ({kind: 'no-quorum', message, hint})
   if (!quorate)
     return refuse(
       'the cluster has no quorum',
-      'Start the other nodes first. To check them: homelab proxmox cluster status',
+      prose`Start the other nodes first. To check them: ${homelab`proxmox cluster status`}`,
     )
   const {all, keeps, left} = keepsQuorum(members, node, votes, device)
   if (keeps) return undefined
@@ -135,14 +136,14 @@ export function quorumRisk(
       problem,
       members.length === 2 && device === undefined
         ? 'Add a quorum device (pvecm qdevice setup), or use --allow-quorum-loss. Without quorum, no guest can be started or changed until the node is back'
-        : 'Start the other nodes and the quorum device first. To check them: homelab proxmox cluster status',
+        : prose`Start the other nodes and the quorum device first. To check them: ${homelab`proxmox cluster status`}`,
     )
   }
 
   return hasHa
     ? refuse(
         `${problem}, and the HA watchdog would reset the other nodes`,
-        'Remove the guests from HA first. To list them: homelab proxmox ha list',
+        prose`Remove the guests from HA first. To list them: ${homelab`proxmox ha list`}`,
       )
     : undefined
 }
@@ -151,7 +152,7 @@ export function missingBackupFailure(node: string, unsaved: readonly string[] = 
   return unsaved.length === 0
     ? undefined
     : failure('refused', `guests on ${node} have no recent backup: ${unsaved.join(', ')}`, {
-        hint: 'Back them up first (homelab autopilot backup run), or use --without-backups',
+        hint: prose`Back them up first (${homelab`autopilot backup run`}), or use --without-backups`,
       })
 }
 

@@ -19,6 +19,7 @@ import {dashboardBaseUrl, isLoopbackUrl} from '../../../autopilot/core/state/dae
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {homelab} from '../../../domain/text/advice.js'
 
 export default class AutopilotAddAlert extends AddCommand {
   static override summary = 'Add a notification channel for alerts.'
@@ -91,11 +92,11 @@ export default class AutopilotAddAlert extends AddCommand {
         if (isDryRun) return (await channel.check()).map(() => 'no test alert was sent')
         return sendTestAlert(this, channel, programs, {mayAsk, newTopic}).map(() => `sent a test alert to ${name}`)
       },
-      next: ['send another test alert', `notify ${name}`],
+      next: ['send another test alert', homelab`autopilot notify ${name}`],
     }
     const result = await this.add(addition, flags)
     if (!flags['dry-run'] && isLoopbackUrl(dashboardBaseUrl(await this.open()) ?? ''))
-      this.note(phoneAccessText(this.environment, this.fileWords))
+      this.note(phoneAccessText(this.environment))
     const topicFile = newTopic && this.savedSecrets['url']
     if (topicFile !== undefined) this.note(`the URL of your ntfy topic is in ${topicFile}`)
     return result

@@ -16,6 +16,7 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {fail} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 const KINDS = CHECKS.filter(({settings}) => settings !== undefined)
 
@@ -56,7 +57,7 @@ export default class AutopilotAddCheck extends AddCommand {
     const check = {type: kind.type, ...this.unwrap(readSettings(kind, KINDS, flags, this.runtime.cwd))}
     if (Object.values(check).some((value) => hasPasswordInUrl(String(value)))) {
       this.fail('usage', 'the URL contains a password, which other users can see in a command line', {
-        hint: 'Add this check in the editor instead: homelab autopilot edit',
+        hint: prose`Add this check in the editor instead: ${homelab`autopilot edit`}`,
       })
     }
 
@@ -89,7 +90,7 @@ export default class AutopilotAddCheck extends AddCommand {
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
         return fail('check-failed', `the ${kind.type} check fails: ${problem}`)
       },
-      next: [`run all checks of ${name}`, `check ${name}`],
+      next: [`run all checks of ${name}`, homelab`autopilot check ${name}`],
     }
     const before = checksOf(await this.settingsWithGuests(), name)
     const after = checksOf(await this.settingsWith(addition), name)

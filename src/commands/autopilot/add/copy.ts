@@ -22,6 +22,7 @@ import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {defined} from '../../../domain/defined.js'
 import type {Secret} from '../../../domain/text/secret.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 type CopyFlags = Interfaces.InferredFlags<typeof AutopilotAddCopy.flags>
 
@@ -77,7 +78,9 @@ export default class AutopilotAddCopy extends AddCommand {
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
     generated?.remove()
-    this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
+    this.note(
+      prose`the copies need the password in ${saved}. To print it for safekeeping: ${homelab`autopilot recovery-kit`}`,
+    )
     return result
   }
 

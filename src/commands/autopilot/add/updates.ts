@@ -13,6 +13,7 @@ import type {Choice, Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 const PACKAGE_CHOICES: readonly Choice[] = [
   {value: 'apt', text: 'apt  Debian, Ubuntu'},
@@ -59,7 +60,7 @@ export default class AutopilotAddUpdates extends AddCommand {
     const {name, type, vmid} = service!
     const {host, strategy} = flags
     if (strategy === undefined)
-      return this.fail('usage', 'missing flag --strategy', {hint: `For example: ${addUpdatesCommand(service!)}`})
+      return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${addUpdatesCommand(service!)}`})
     const update = {strategy, ...defined({host})}
     const addition: Addition = {
       noun: 'update strategy for',
@@ -68,7 +69,7 @@ export default class AutopilotAddUpdates extends AddCommand {
         const current = services.find((other) => other.name === name)?.update
         if (current !== undefined) {
           return fail('already-exists', `${name} is already updated with the strategy ${current.strategy}`, {
-            hint: 'To change that: homelab autopilot edit',
+            hint: prose`To change that: ${homelab`autopilot edit`}`,
           })
         }
 
@@ -86,7 +87,7 @@ export default class AutopilotAddUpdates extends AddCommand {
           if (isDryRun) return ok('a dry run does not check for updates')
           return ok(`${name} has ${counted((yield* await updater.available()).length, 'available update')}`)
         }),
-      next: ['update it now', `update ${name}`],
+      next: ['update it now', homelab`autopilot update ${name}`],
     }
     return this.add(addition, flags)
   }

@@ -4,6 +4,7 @@ import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {adoptDestination} from '../../../autopilot/backup/adopt.js'
 import {PRIMARY} from '../../../autopilot/core/settings/target.js'
 import {counted} from '../../../domain/text/lines.js'
+import {homelab, joinProse, prose} from '../../../domain/text/advice.js'
 
 export default class AutopilotBackupAdopt extends AutopilotCommand {
   static override summary = 'Use a new disk or repository for a backup destination.'
@@ -32,11 +33,14 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
     const autopilot = await this.open('create')
     const {replicas} = await this.unwrap(adoptDestination(autopilot, name))
     await this.deliver(autopilot)
-    const next = name === undefined ? 'backup run' : `backup copy --to ${name}`
-    const text = [
-      `adopted ${name ?? 'the primary destination'}, which has ${counted(replicas, 'backup')}`,
-      `To store the current data at this destination: homelab autopilot ${next}${this.fileWords}`,
-    ].join('\n')
+    const next = name === undefined ? homelab`autopilot backup run` : homelab`autopilot backup copy --to ${name}`
+    const text = joinProse(
+      [
+        `adopted ${name ?? 'the primary destination'}, which has ${counted(replicas, 'backup')}`,
+        prose`To store the current data at this destination: ${next}`,
+      ],
+      '\n',
+    )
     return this.present({destination: name ?? PRIMARY, backups: replicas}, {text})
   }
 }

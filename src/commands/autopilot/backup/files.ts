@@ -6,6 +6,7 @@ import {findPath, withoutChecksum} from '../../../autopilot/restore/browse/listi
 import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class AutopilotBackupFiles extends AutopilotCommand {
   static override summary = 'List the files in a backup.'
@@ -36,7 +37,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     const autopilot = await this.open()
     if (!autopilot.drivers.source(service!).capabilities.hasFiles)
       this.fail('usage', `backups of ${args.service} contain disk images, so their files cannot be listed`, {
-        hint: `To see the files, restore the VM under a new name: homelab autopilot restore ${args.service}`,
+        hint: prose`To see the files, restore the VM under a new name: ${homelab`autopilot restore ${args.service}`}`,
       })
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)

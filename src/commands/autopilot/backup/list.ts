@@ -2,6 +2,7 @@ import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {
@@ -83,7 +84,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
     for (const {isRemoved, name} of services)
       if (isRemoved && rows.some(({service}) => service === name))
         this.note(
-          `${name} is no longer backed up. To delete its backups: homelab autopilot remove ${name} --delete-backups`,
+          prose`${name} is no longer backed up. To delete its backups: ${homelab`autopilot remove ${name} --delete-backups`}`,
         )
     return this.present(rows, {
       columns: [

@@ -17,6 +17,7 @@ import {loadDueDumps} from '../../../autopilot/restore/restore-tests/dumps.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
@@ -51,7 +52,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     limitHeapGrowth()
     if (flags.force && argv.length === 0)
       this.fail('usage', '--force needs the names of the services', {
-        hint: 'For example: homelab autopilot backup run photos --force',
+        hint: prose`For example: ${homelab`autopilot backup run photos --force`}`,
       })
     const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')

@@ -18,6 +18,7 @@ import type {TestOverrides} from '../../../autopilot/core/drivers/restorer.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {testReport} from '../../../autopilot/restore/restore-tests/report.js'
 import {RestoreTests, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/runs.js'
+import type {Prose} from '../../../domain/text/advice.js'
 
 const testFlags = {
   ...backupTestFlags,
@@ -68,7 +69,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
 
     let results: readonly TargetResult<RestoreTestResult>[] = []
     const work = async (onDone: () => void, onPhase: (text: string) => void) => {
-      const onNote = (text: string): void => this.note(text)
+      const onNote = (text: Prose): void => this.note(text)
       const overrides = this.overrides(flags)
       const done = await tests.start(services, {parallel: 1, signal: this.signal, onDone, onPhase, onNote, overrides})
       results = done.results

@@ -4,6 +4,7 @@ import {askPasswordFor} from '../../../cli/access/new-user.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {USER} from '../../../domain/entry/access.js'
 import type {Grant} from '../../../domain/access/grant.js'
+import {prose} from '../../../domain/text/advice.js'
 import {GrantService, type GrantChange} from '../../../services/access/grants.js'
 import {EntryService} from '../../../services/entry/entries.js'
 import {PlaceService} from '../../../services/entry/place.js'
@@ -44,7 +45,7 @@ export default class AclAdd extends GrantCommand {
     if (!isUnknownUser) return this.unwrap(added)
     if (!flags['create-user']) {
       const {error} = added
-      return this.fail({...error, hint: `${error.hint}, or add --create-user`})
+      return this.fail({...error, hint: prose`${error.hint}, or add --create-user`})
     }
 
     const file = flags['password-file']

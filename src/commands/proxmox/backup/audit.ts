@@ -17,7 +17,7 @@ export default class BackupAudit extends BaseCommand<AuditOutput> {
 
 A problem means that data would not come back. A warning is a risk. The exit code is 10 if there is a problem, or if a guest could not be checked.
 
-To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, homelab autopilot ignore ID does that for you.`
+To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, "homelab autopilot ignore ID" does that for you.`
 
   static override hiddenAliases = ['proxmox:backup:coverage']
   static override strict = false
@@ -73,7 +73,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     await this.warnAboutClockSkew()
     if (report.guests.some(({state}) => state === 'problem' || state === 'unknown'))
       this.endWith(EXIT_CODES['check-failed'])
-    return this.present(auditOutput(report), auditView(this.hints.inFields(report)))
+    return this.present(auditOutput(report), auditView(report))
   }
 
   /** Undefined for all guests. */

@@ -6,7 +6,7 @@ import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../c
 import type {Backup} from '../../../domain/backup/backup.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
-import {BackupInventoryService, skippedBackups} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
@@ -53,7 +53,7 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     for (const {isSkipped, node, reason, storage} of unseen)
       await this.warning(
         isSkipped
-          ? skippedBackups({node, storage}).message
+          ? skippedBackupsText({node, storage})
           : `backups on storage ${storage} of ${node} are missing: ${reason}`,
       )
     await this.warnIfLackingPrivileges(backups)

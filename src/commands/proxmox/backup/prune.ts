@@ -16,6 +16,7 @@ import {defined} from '../../../domain/defined.js'
 import {guestNoun} from '../../../domain/guest.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {BackupInventoryService, type Owner} from '../../../services/backup/find.js'
 import {BackupPruneService} from '../../../services/backup/prune.js'
 import {noMatch, GuestService} from '../../../services/lookup/guests.js'
@@ -67,7 +68,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const owners = flags.all ? undefined : await this.owners(names, flags.selector)
     const service = await this.use(BackupPruneService)
     let isComplete = true
-    const onSkipped = async (warning: string) => {
+    const onSkipped = async (warning: Prose) => {
       isComplete = false
       await this.warning(warning)
     }

@@ -9,10 +9,11 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {restoredText, restoreQuestion, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
-import {BackupInventoryService, skippedBackups} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
@@ -85,7 +86,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const places = defined({node: flags['backup-node'] as string | undefined})
     const given = named === undefined ? undefined : await this.unwrap(inventory.find(named, places))
     const {backups = [], unseen = []} = given === undefined ? await this.unwrap(inventory.list()) : {}
-    for (const place of unseen) if (place.isSkipped) await this.warning(skippedBackups(place).message)
+    for (const place of unseen) if (place.isSkipped) await this.warning(skippedBackupsText(place))
     const guests = await this.unwrap((await this.use(GuestService)).list(undefined))
     return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
   }
@@ -110,7 +111,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
     // A guest is never overwritten with a backup that may not be the one that was meant.
-    const onSkipped = request.inPlace ? undefined : (warning: string) => this.warning(warning)
+    const onSkipped = request.inPlace ? undefined : (warning: Prose) => this.warning(warning)
     const places = defined({...request.places, onSkipped})
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, places, ssh, testRecord}))
     const confirmation = restoreQuestion(plan.prepared)
@@ -121,7 +122,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
       {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
       {
         planned: () => restoreSteps(plan.prepared),
-        done: (restored) => this.hints.inText(restoredText(restored)),
+        done: (restored) => restoredText(restored),
         progress: `restore ${plan.preview.source.volume}`,
         ...defined({question: confirmation?.question, answer: confirmation?.name}),
       },

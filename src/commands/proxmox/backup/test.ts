@@ -15,6 +15,7 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import {oneLine} from '../../../domain/text/lines.js'
+import {joinProse} from '../../../domain/text/advice.js'
 import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 
@@ -65,7 +66,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     )
     this.progress.stop()
     for (const warning of plan.warnings) await this.warning(warning)
-    const text = plan.preview.map((preview) => previewText(this.hints.inFields(preview))).join('\n')
+    const text = joinProse(plan.preview.map(previewText), '\n')
     if (flags['dry-run']) {
       const document = testsDocument(plan.preview, {dryRun: true})
       this.endWith(exitCodeOfTests(plan.preview))
@@ -131,6 +132,6 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
     this.repeatOnStderr(testErrors(tests))
     const document = testsDocument(tests)
-    return this.present<object, object>(document, {text: testsText(tests, this.hints), rows: document.results})
+    return this.present<object, object>(document, {text: testsText(tests), rows: document.results})
   }
 }

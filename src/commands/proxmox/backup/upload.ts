@@ -8,6 +8,7 @@ import {nodePipeOf} from '../../../cli/node/node-shell.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {uploadSource} from '../../../cli/process/upload-source.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {prose} from '../../../domain/text/advice.js'
 import {planBackupUpload} from '../../../services/backup/upload.js'
 
 export default class BackupUpload extends BaseCommand {
@@ -43,7 +44,7 @@ Another guest may have the same VMID here. The upload is therefore protected fro
     const outcome = changed ? `uploaded ${transfer}` : `${volume} is already on ${node}`
     return runChange(this, plan, flags, {
       planned: () => (changed ? `would upload ${transfer}` : `${volume} exists on ${node}; would compare its checksum`),
-      done: ({next}) => `${outcome}\nTo restore it: ${next}`,
+      done: ({next}) => prose`${outcome}\nTo restore it: ${next}`,
       nameKey: 'volume',
     })
   }

@@ -3,6 +3,7 @@ import {runChange} from '../../../cli/change.js'
 import {UndoableCommand} from '../../../cli/entry/undoable-command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
+import {joinProse, prose} from '../../../domain/text/advice.js'
 
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'
@@ -38,21 +39,27 @@ export default class FirewallAllow extends UndoableCommand {
     const {missing, name, vmid} = plan.preview
     const guest = name ?? String(vmid)
     const rule = `${args.port} ${from === undefined ? '' : `from ${from} `}to ${guest}`
-    const gaps = ({missing: left}: OpenPort) => left.map(({fix, message}) => `  ${message}: ${fix}`)
+    const gaps = ({missing: left}: OpenPort) => left.map(({fix, message}) => prose`  ${message}: ${fix}`)
     const affectsNodes = enable && missing.some((gap) => gap.missing === 'cluster')
     const make = (guarded: typeof plan) =>
       runChange(this, guarded, flags, {
         planned: (preview) =>
-          [
-            preview.changed ? `would allow ${rule}` : `${rule} is already allowed`,
-            ...(missing.length === 0 ? [] : [enable ? 'and enable:' : 'not in effect, because', ...gaps(preview)]),
-          ].join('\n'),
+          joinProse(
+            [
+              preview.changed ? `would allow ${rule}` : `${rule} is already allowed`,
+              ...(missing.length === 0 ? [] : [enable ? 'and enable:' : 'not in effect, because', ...gaps(preview)]),
+            ],
+            '\n',
+          ),
         done: (done) =>
-          [
-            `${rule} allowed${done.effective ? '' : ', but not in effect yet:'}`,
-            ...gaps(done),
-            ...(done.effective ? [] : ['To enable all of these, add --enable']),
-          ].join('\n'),
+          joinProse(
+            [
+              `${rule} allowed${done.effective ? '' : ', but not in effect yet:'}`,
+              ...gaps(done),
+              ...(done.effective ? [] : ['To enable all of these, add --enable']),
+            ],
+            '\n',
+          ),
         ...(plan.destructive && {
           question:
             [

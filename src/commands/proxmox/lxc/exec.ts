@@ -11,6 +11,7 @@ import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {fail} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class LxcExec extends GuestExecCommand {
   static override summary = 'Run a command in a container (requires SSH to the node).'
@@ -57,7 +58,7 @@ ${SEVERAL_GUESTS_HELP}`
     })
     if (this.signal.aborted) {
       return fail('interrupted', `interrupted; the command may still be running in ${guestLabel(container)}`, {
-        hint: `See: homelab proxmox lxc exec ${container.name ?? container.vmid} -- ps -ef`,
+        hint: prose`See: ${homelab`proxmox lxc exec ${container.name ?? container.vmid} -- ps -ef`}`,
       })
     }
 

@@ -1,4 +1,5 @@
 import {UnavailableCommand} from '../../../cli/unavailable-command.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class LxcResume extends UnavailableCommand {
   static override summary = 'Explain why containers cannot be suspended or resumed.'
@@ -8,5 +9,5 @@ export default class LxcResume extends UnavailableCommand {
   protected readonly why =
     'containers cannot be suspended and resumed: Proxmox VE offers the API, but container checkpoints fail in every release so far'
 
-  protected readonly instead = 'Start it instead: homelab proxmox lxc start NAME'
+  protected readonly instead = prose`Start it instead: ${homelab`proxmox lxc start NAME`}`
 }

@@ -1,4 +1,5 @@
 import {UnavailableCommand} from '../../../cli/unavailable-command.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class LxcSuspend extends UnavailableCommand {
   static override summary = 'Explain why containers cannot be suspended or resumed.'
@@ -8,5 +9,5 @@ export default class LxcSuspend extends UnavailableCommand {
   protected readonly why =
     'containers cannot be suspended and resumed: Proxmox VE offers the API, but container checkpoints fail in every release so far'
 
-  protected readonly instead = 'Shut it down instead: homelab proxmox lxc shutdown NAME'
+  protected readonly instead = prose`Shut it down instead: ${homelab`proxmox lxc shutdown NAME`}`
 }

@@ -6,6 +6,7 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {DrainService, type Drained} from '../../../services/migration/drain.js'
 import {runChange} from '../../../cli/change.js'
 
@@ -61,7 +62,7 @@ export default class NodeDrain extends NodeMoveCommand {
     )
     if (flags['dry-run'] && file !== undefined) {
       this.unwrap(writeDrainPlan(this.runtime, file, plan.preview, this.runtime.now().toString(36)))
-      this.note(`plan saved to ${file}; to run it: homelab proxmox node drain ${node} --plan ${file}`)
+      this.note(prose`plan saved to ${file}; to run it: ${homelab`proxmox node drain ${node} --plan ${file}`}`)
     }
 
     if (plan.changes && !flags.yes && !flags['dry-run'] && !this.prompt.possible) this.note(planText(plan.preview))

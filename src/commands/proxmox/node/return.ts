@@ -3,6 +3,7 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
 import {EXIT_CODES, failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {ReturnService, type NodeReturnPlan, type Returned} from '../../../services/migration/return.js'
 import {runChange} from '../../../cli/change.js'
 
@@ -27,12 +28,12 @@ export default class NodeReturn extends NodeMoveCommand {
     const plan = await this.unwrap(returns.plan(node, flags.parallel, this.waitOptions(flags)))
     const result = await runChange(this, plan, flags, {
       planned: planText,
-      done: (done) => (plan.preview.known ? this.hints.inText(doneText(done)) : planText(plan.preview)),
+      done: (done) => (plan.preview.known ? doneText(done) : planText(plan.preview)),
     })
     if ('complete' in result && !result.complete) {
       this.endWith(EXIT_CODES.partial)
       this.repeatOnStderr([
-        failure('partial', `the return to ${node} is incomplete\n${this.hints.inText(doneText(result))}`),
+        failure('partial', `the return to ${node} is incomplete\n${outcomeText(result)}`, {hint: retryHint(node)}),
       ])
     }
 
@@ -52,11 +53,18 @@ function planText({blocked, byHa, known, maintenance, moves, node, starts}: Node
   ].join('\n')
 }
 
-function doneText({blocked, complete, failed, moved, node, started}: Returned): string {
+function doneText(returned: Returned): Prose {
+  return joinProse([outcomeText(returned), !returned.complete && retryHint(returned.node)], '\n')
+}
+
+function retryHint(node: string): Prose {
+  return prose`To retry the others: ${homelab`proxmox node return ${node}`}`
+}
+
+function outcomeText({blocked, failed, moved, node, started}: Returned): string {
   return [
     ...blocked.map((guest) => `${guestLabel(guest)} stays on ${guest.node}: ${guest.reason}`),
     ...failed.map((guest) => `${guestLabel(guest)}: ${guest.error.message}`),
     `${moved.length} guests moved back to ${node}, ${started.length} started`,
-    ...(complete ? [] : [`To retry the others: homelab proxmox node return ${node}`]),
   ].join('\n')
 }

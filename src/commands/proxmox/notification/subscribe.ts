@@ -3,6 +3,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {EVENTS, NotificationService} from '../../../services/entry/notifications.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 type Event = keyof typeof EVENTS
 
@@ -35,9 +36,7 @@ export default class NotificationSubscribe extends BaseCommand {
     return runChange(this, plan, flags, {
       planned: () => `would send ${text}`,
       done: () =>
-        this.hints.inText(
-          `Proxmox VE now sends ${text}; to try it: homelab proxmox notification target test ${target}`,
-        ),
+        prose`Proxmox VE now sends ${text}; to try it: ${homelab`proxmox notification target test ${target}`}`,
       nameKey: 'target',
     })
   }

@@ -6,6 +6,7 @@ import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../
 import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
 
@@ -71,7 +72,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
         const foundNothing = plans.every(({plan}) => plan.isOk() && !plan.value.changes)
         if (foundNothing && selection && !flags['if-exists']) {
           this.fail('not-found', `none of these guests has a snapshot ${snapshots.join(' or ')}`, {
-            hint: 'See: homelab proxmox snapshot list',
+            hint: prose`See: ${homelab`proxmox snapshot list`}`,
             details: {reason: 'snapshot-unknown', snapshots},
           })
         }

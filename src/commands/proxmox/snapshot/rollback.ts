@@ -7,6 +7,7 @@ import {asTime} from '../../../cli/output/human.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {prose} from '../../../domain/text/advice.js'
 import {SnapshotRollbackService, type RollbackPreview, type RolledBack} from '../../../services/snapshot/rollback.js'
 
 type SnapshotRollbackOutput = SnapshotOutput<RollbackPreview, RolledBack>
@@ -55,7 +56,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
       several: selection || guestNames.length > 1,
       plan: (guest) => service.plan(guest, snapshot, flags.start),
       question: async (plans) => {
-        for (const {text} of plans) this.note(`  ${text}`)
+        for (const {text} of plans) this.note(prose`  ${text}`)
         const question = (what: string) => `Roll back ${what} to ${snapshot}? All later changes are lost.`
         await confirmByName(this, undefined, question, plans)
       },

@@ -3,6 +3,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {listFlags, parallelFlags, textFlag} from '../../../cli/flags.js'
 import {globalFlags} from '../../../cli/global-flags.js'
 import {leftOut, volumeColumns} from '../../../cli/storage/table.js'
+import {listingWarning} from '../../../domain/cluster/stalled.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {vmidIn} from '../../../domain/guest.js'
@@ -46,7 +47,7 @@ Offline nodes are skipped with a warning. The exit code is 9 if an online node d
       }),
     )
     for (const place of offline) await this.warning(leftOut(place))
-    for (const {message} of failed) await this.warning(message)
+    for (const cause of failed) await this.warning(listingWarning(cause))
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
     return this.present(volumes, {columns: volumeColumns, nameKey: 'volume', empty: 'nothing found'})
   }

@@ -3,6 +3,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {listFlags, parallelFlags} from '../../../cli/flags.js'
 import {globalFlags} from '../../../cli/global-flags.js'
 import {guestUsageColumns, leftOut, usageColumns} from '../../../cli/storage/table.js'
+import {listingWarning} from '../../../domain/cluster/stalled.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {StorageUsageService, type GuestUsage, type StorageUsage} from '../../../services/storage/usage.js'
 
@@ -34,7 +35,7 @@ Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot
       usage.usage(argv as string[], {parallel: flags.parallel, signal: this.signal}),
     )
     for (const place of offline) await this.warning(leftOut(place))
-    for (const {message} of failed) await this.warning(message)
+    for (const cause of failed) await this.warning(listingWarning(cause))
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
     await this.warnIfLackingPrivileges(storages)
     return flags['by-guest']

@@ -1,9 +1,9 @@
 import {Args, Flags} from '@oclif/core'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
 import {EXIT_CODES, type FailureKind} from '../../../domain/failure.js'
 import type {TaskOutcome} from '../../../domain/task/task.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {kindOfTaskExit} from '../../../services/task/causes.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
@@ -47,7 +47,7 @@ To find out why a task failed, use "task why".`
     const kind = this.kindOf(outcome, exitStatus, flags['warnings-as-errors'])
     if (kind !== undefined) {
       this.endWith(EXIT_CODES[kind])
-      this.note(`the task ended with ${exitStatus}; for an explanation: homelab proxmox task why ${shellWord(upid)}`)
+      this.note(prose`the task ended with ${exitStatus}; for an explanation: ${homelab`proxmox task why ${upid}`}`)
     }
 
     return this.present({upid, lines, outcome, exitStatus}, {text: ''})

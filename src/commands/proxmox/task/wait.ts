@@ -5,6 +5,7 @@ import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
 import {exitCodeOfResults, failedText, showResults, type Results} from '../../../cli/output/results.js'
 import type {TaskReport} from '../../../domain/task/task.js'
 import {readUpid} from '../../../domain/task/upid.js'
+import {joinProse} from '../../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
@@ -71,14 +72,14 @@ ${NOTIFY_HELP}`
       return this.present(only.value, {text: sentence(only.value)})
     }
 
-    const text = finished
-      .map((result) => (result.ok ? sentence(result.value) : failedText(this.hints.inFields(result))))
-      .join('\n')
+    const lines = finished.map((result) =>
+      result.ok ? sentence(result.value) : failedText(this.hints.inFields(result)),
+    )
     const results = showResults(
       this,
       finished,
       upids.length,
-      {text},
+      {text: joinProse(lines, '\n')},
       {exitCode: exitCodeOfResults(finished, finished.length)},
     )
     const reports = finished.flatMap((outcome) => (outcome.ok ? [outcome.value] : []))

@@ -1,6 +1,7 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {TaskWhyService, type TaskExplanation} from '../../../services/task/why.js'
 
 export default class TaskWhy extends BaseCommand<TaskExplanation> {
@@ -25,11 +26,11 @@ export default class TaskWhy extends BaseCommand<TaskExplanation> {
     const {args} = await this.parse(TaskWhy)
     const service = await this.use(TaskWhyService)
     const explained = await this.unwrap(service.explain(args.upid))
-    return this.present(explained, {text: textOf(this.hints.inFields(explained))})
+    return this.present(explained, {text: textOf(explained)})
   }
 }
 
-function textOf(explained: TaskExplanation): string {
+function textOf(explained: TaskExplanation): Prose {
   const {type, id, node, state, exitStatus, guest, lines, causes, next} = explained
   const about = guest === undefined ? (id === undefined ? '' : ` of ${id}`) : ` of ${guestLabel(guest)}`
   const ended = {
@@ -39,7 +40,7 @@ function textOf(explained: TaskExplanation): string {
     failed: `failed: ${exitStatus ?? ''}`,
   }[state]
   const width = String(lines.at(-1)?.line ?? '').length
-  return [
+  const texts = [
     `${type}${about} on ${node} ${ended}`,
     ...lines.map(({line, text, times}) => {
       const repeated = times === undefined ? '' : ` (${times} times)`
@@ -47,10 +48,11 @@ function textOf(explained: TaskExplanation): string {
     }),
     ...(state === 'ok' && lines.length > 0 ? ['The task succeeded, but see the log above.'] : []),
     ...causes.map(
-      ({cause, line}) => `Cause: ${cause}${line === undefined || causes.length === 1 ? '' : ` (line ${line})`}`,
+      ({cause, line}) => prose`Cause: ${cause}${line === undefined || causes.length === 1 ? '' : ` (line ${line})`}`,
     ),
     ...(state === 'failed' && causes.length === 0 ? ['The cause is not known; the messages are from Proxmox VE.'] : []),
     ...(guest?.lock === undefined ? [] : [`${guestLabel(guest)} is locked now (${guest.lock}).`]),
-    ...(next === undefined ? [] : [`Next:  ${next}`]),
-  ].join('\n')
+    ...(next === undefined ? [] : [prose`Next:  ${next}`]),
+  ]
+  return joinProse(texts, '\n')
 }

@@ -1,6 +1,7 @@
 import {FileDeleteCommand} from '../../../cli/file/delete-command.js'
 import type {Failure} from '../../../domain/failure.js'
 import {topicOf, guestLabel, findGuestsByName} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {ClusterService} from '../../../services/cluster/status.js'
 
 export default class TemplateDelete extends FileDeleteCommand {
@@ -25,7 +26,7 @@ export default class TemplateDelete extends FileDeleteCommand {
       ...failed,
       isDefinite: false,
       message: `"${name}" is not a file, but a guest template: ${guestLabel(guest)}`,
-      hint: `Delete it with: homelab proxmox ${topic} delete ${guest.vmid}`,
+      hint: prose`Delete it with: ${homelab`proxmox ${topic} delete ${guest.vmid}`}`,
     }
   }
 }

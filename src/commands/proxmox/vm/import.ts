@@ -18,11 +18,12 @@ import {
 } from '../../../domain/import/devices.js'
 import type {SourceVm} from '../../../domain/import/metadata.js'
 import type {ImportSource} from '../../../domain/import/source.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
 import {VmImportService, type VmImportRequest} from '../../../services/import/import.js'
 import {ImportSourceService} from '../../../services/import/sources.js'
 import {OvaTransferService, type RemoteOva, type TransferPlan} from '../../../services/import/transfer.js'
+import {listingWarning} from '../../../domain/cluster/stalled.js'
 
 const QUESTION = 'Import this VM?'
 /** The prompts are loaded only on a terminal. */
@@ -86,7 +87,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     const service = await this.use(ImportSourceService)
     if (wanted === undefined && this.prompt.possible) {
       const {sources, unread} = await this.unwrap(service.list(node))
-      for (const {message} of unread) await this.warning(message)
+      for (const cause of unread) await this.warning(listingWarning(cause))
       if (sources.length > 0) return this.unwrap((await questions()).askSource(sources, this.signal))
     }
 
@@ -101,7 +102,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     this.progress.stop()
     if (plan.changes && flags['print-native'])
       this.fail('usage', '--print-native needs an OVA file that is already on a storage', {
-        hint: 'Run "homelab proxmox image upload" or "homelab proxmox image download" first, and import that volume',
+        hint: prose`Run "${homelab`proxmox image upload`}" or "${homelab`proxmox image download`}" first, and import that volume`,
       })
     return plan
   }
@@ -115,8 +116,8 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       this.progress.start(`${action} ${volume}`)
       await this.unwrap(plan.apply(applyOptions(this, flags)))
       this.progress.stop()
-      const removal = `homelab proxmox image delete ${shellWord(volume)} --node ${shellWord(node)}`
-      this.note(`stored the OVA file on ${node}; to delete it after the import: ${removal}`)
+      const removal = homelab`proxmox image delete ${volume} --node ${node}`
+      this.note(prose`stored the OVA file on ${node}; to delete it after the import: ${removal}`)
     }
 
     // Other nodes can have their own file with this volume id.
@@ -140,7 +141,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
           await confirm(this, QUESTION, flags)
         },
         progress: `import ${plan.preview.name}`,
-        done: (vm) => this.hints.inText(importedText(vm)),
+        done: importedText,
       },
     )
   }

@@ -1,7 +1,7 @@
 import {defined} from '../../defined.js'
 import {failure, type Failure} from '../../failure.js'
 import {topicOf, type Guest} from '../../guest.js'
-import {shellWord} from '../../text/shell-words.js'
+import {homelab, prose} from '../../text/advice.js'
 import type {Settings, Value} from '../settings.js'
 import {diskIn, hasFixedSize, parseDisk, withVolumeOf, type Disk} from './disks.js'
 import {exactSize} from './values.js'
@@ -78,18 +78,17 @@ function refuseForKept(
     return failure('refused', `${fixed} can only be set for a new disk`, {hint})
   }
 
-  const command = `homelab proxmox ${topicOf(guest.type)}`
   // A pending value would attach the old volume again at the next start.
   const isWaiting = isMove
     ? pending.includes(key)
     : growTo !== undefined && diskIn(running, key)?.volume !== present?.volume
   if (isWaiting)
     return failure('refused', 'has a pending change', {
-      hint: `Restart the guest first: ${command} reboot ${guest.vmid}`,
+      hint: prose`Restart the guest first: ${homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`}`,
     })
   return isMove && guest.type === 'lxc' && guest.status !== 'stopped'
     ? failure('refused', 'cannot move while the container is running', {
-        hint: `Shut it down first: ${command} shutdown ${guest.vmid}`,
+        hint: prose`Shut it down first: ${homelab`proxmox ${topicOf(guest.type)} shutdown ${guest.vmid}`}`,
       })
     : undefined
 }
@@ -116,9 +115,12 @@ function refuseForNew(
       present?.source === 'volume' &&
       (present.storage !== wanted.storage || present.format !== wanted.format)
     ) {
-      const format =
-        guest.type === 'qemu' && wanted.format !== undefined ? ` --disk-format ${shellWord(wanted.format)}` : ''
-      const hint = `To move it back: homelab proxmox ${topicOf(guest.type)} disk move ${guest.vmid} ${key} ${shellWord(wanted.storage ?? '')}${format}`
+      const disk = [guest.vmid, key, wanted.storage ?? 'STORAGE']
+      const move =
+        guest.type === 'qemu' && wanted.format !== undefined
+          ? homelab`proxmox vm disk move ${disk} --disk-format ${wanted.format}`
+          : homelab`proxmox ${topicOf(guest.type)} disk move ${disk}`
+      const hint = prose`To move it back: ${move}`
       return failure('refused', `is ${present.volume} now, and its old volume lacks the data written since`, {hint})
     }
 

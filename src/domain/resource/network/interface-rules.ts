@@ -4,6 +4,7 @@ import {failure, type Failure} from '../../failure.js'
 import type {Change} from '../resource.js'
 import {splitList, type Settings} from '../settings.js'
 import {impliedByName, interfaceName, PORT_KEYS} from './interface-order.js'
+import {homelab, prose, type Prose} from '../../text/advice.js'
 
 interface Objection {
   readonly failure: Failure
@@ -34,7 +35,7 @@ const CONDITIONS = dictionary<{key: string; values: readonly string[]; remedy: s
   bond_xmit_hash_policy: {key: 'bond_mode', values: ['802.3ad', 'balance-xor'], remedy: 'bondMode: 802.3ad'},
 })
 
-const refused = (message: string, hint: string): Failure => failure('refused', message, {hint})
+const refused = (message: string, hint: Prose): Failure => failure('refused', message, {hint})
 
 /**
  * The reasons against a change that the API description does not show. The rules are those of `PVE::API2::Network` and
@@ -51,7 +52,7 @@ export function interfaceObjections(
   const name = interfaceName(id)
   const isPhysical = ['eth', 'OVSPort'].includes(String(settings['type']))
   if (isPhysical && action === 'create') {
-    const hint = `Use a name from: homelab proxmox network list --node ${nodeOf(id)}`
+    const hint = prose`Use a name from: ${homelab`proxmox network list --node ${nodeOf(id)}`}`
     return [{failure: refused('the node has no such physical interface, and it cannot be created', hint)}]
   }
 

@@ -1,5 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 
+import {defined} from '../../../domain/defined.js'
 import {RULE} from '../../../domain/entry/network.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {CLUSTER} from '../../../domain/resource/firewall/format.js'
@@ -7,6 +8,7 @@ import {decodeItem, memberAddress, rowFrom, splitKey, type Row} from '../../../d
 import {isSwitchedOn, stepCanLockOut, stepsOf, type Step} from '../../../domain/resource/firewall/steps.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {settingsFrom} from '../../../domain/resource/settings.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
 import {findOwner} from './read.js'
@@ -39,9 +41,8 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     const hasMacro = steps.some(({parameters}) => parameters['macro'] !== undefined)
     const macros = hasMacro ? yield* reader.rows('/cluster/firewall/macros') : []
     const knownMacros = new Set(macros.map(({macro}) => String(macro).toLowerCase()))
-    const invalid = (key: string, message: string): Refusal => ({key, failure: failure('invalid-parameter', message)})
     const refusals = [
-      ...steps.flatMap((step) => mistakesOf(step, reader, knownMacros).map((message) => invalid(step.key, message))),
+      ...steps.flatMap((step) => mistakesOf(step, reader, knownMacros)),
       ...keys.flatMap((key) => duplicatesIn(key, change).map((address) => invalid(key, `lists ${address} twice`))),
     ]
     const references = yield* brokenReferences(change, context)
@@ -67,15 +68,19 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
   })
 }
 
+function invalid(key: string, message: string, hint?: Prose): Refusal {
+  return {key, failure: failure('invalid-parameter', message, defined({hint}))}
+}
+
 /** Why the server would reject a request, or would not store it as sent. */
-function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<string>): string[] {
+function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<string>): Refusal[] {
   const {entry, id, method, parameters, place} = step
   if (method === 'delete') return []
   const errors = reader.api.errors(requestOf(reader, step))
   // The files of the firewall have one line for each item, and the server does not escape line breaks.
   for (const [key, value] of Object.entries(parameters))
     if (/[\n\r]/.test(String(value))) errors.push([key, 'must not contain a line break'])
-  if (splitKey(step.key).type === 'option') return errors.map(([, reason]) => reason)
+  if (splitKey(step.key).type === 'option') return errors.map(([, reason]) => invalid(step.key, reason))
 
   if (entry === RULE && method === 'post') errors.push(...ruleErrors(rowFrom(parameters), place.base, macros))
   if (entry.parent !== undefined && /\/0+$/.test(id)) errors.push(['cidr', 'an IP set cannot contain a /0 network'])
@@ -84,7 +89,9 @@ function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<strin
   return [...new Map(errors)].map(([key, reason]) => {
     const field = Object.entries(entry.fields).find(([, {api}]) => api === key)?.[0] ?? key
     const value = parameters[key] === undefined ? '' : ` ${JSON.stringify(parameters[key])}`
-    return `${subject}: ${field}${value}: ${reason}`
+    const hint =
+      key === 'macro' ? prose`To list the macros: ${homelab`proxmox api get /cluster/firewall/macros`}` : undefined
+    return invalid(step.key, `${subject}: ${field}${value}: ${reason}`, hint)
   })
 }
 
@@ -99,8 +106,7 @@ function ruleErrors(rule: Row, base: string, macros: ReadonlySet<string>): [stri
       errors.push([key, 'cannot be used with the direction group'])
   } else if (!['ACCEPT', 'DROP', 'REJECT'].includes(action)) errors.push(['action', 'must be ACCEPT, DROP or REJECT'])
 
-  if (macro !== undefined && !macros.has(macro.toLowerCase()))
-    errors.push(['macro', 'unknown macro; see: homelab proxmox api get /cluster/firewall/macros'])
+  if (macro !== undefined && !macros.has(macro.toLowerCase())) errors.push(['macro', 'unknown macro'])
   for (const key of ['dport', 'sport', 'icmp-type'])
     if (rule[key] !== undefined && proto === undefined) errors.push([key, 'needs a protocol'])
   if (iface !== undefined && isInGroup) errors.push(['iface', 'cannot be used in a security group'])

@@ -3,6 +3,7 @@ import {ok, type ResultAsync} from 'neverthrow'
 import type {Place} from '../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {CLUSTER} from '../../../domain/resource/firewall/format.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {Service} from '../../service.js'
 import {Readers} from '../read.js'
 import {brokenReferences} from './references.js'
@@ -15,7 +16,7 @@ export class FirewallDeletionService extends Service {
    * @param key of the item, e.g. `alias:office`
    * @returns warnings
    */
-  check({values: {vmid}}: Place, key: string, force: boolean): ResultAsync<string[], Failure> {
+  check({values: {vmid}}: Place, key: string, force: boolean): ResultAsync<Prose[], Failure> {
     const id = vmid === undefined ? CLUSTER : `guest/${String(vmid)}`
     const change = {kind: 'firewall', id, action: 'update', keys: [key], settings: {}} as const
     return this.steps(async function* () {

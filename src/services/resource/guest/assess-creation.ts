@@ -8,10 +8,9 @@ import {isSlot} from '../../../domain/resource/guest/disks.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom, type Settings} from '../../../domain/resource/settings.js'
 import {Secret} from '../../../domain/text/secret.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import type {GuestPreview} from '../../create/report.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
-import {assessAgainst, configRequest} from './assess.js'
+import {ANY_VMID, assessAgainst, configRequest} from './assess.js'
 import {missingFiles, nodeForBlank} from './blank.js'
 import {previewFromSource, typeOf} from './create.js'
 import {newestBackup} from './delete.js'
@@ -19,9 +18,7 @@ import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
 import {privilegedRefusal} from '../../guest-config/as-root.js'
 import {isTrueWord} from '../../../domain/text/property-string.js'
-
-/** A placeholder VMID for a guest that has none yet. */
-const ANY_VMID = 999_999_999
+import {homelab, prose} from '../../../domain/text/advice.js'
 
 /**
  * Checks the creation of a guest, and all settings that it gets afterwards.
@@ -69,7 +66,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     )
     // The preview has checked some of the same settings.
     const {warnings: planned = []} = preview
-    const further = objections.filter((objection) => !planned.some((warning) => warning.startsWith(objection)))
+    const further = objections.filter((objection) => !planned.some((warning) => String(warning).startsWith(objection)))
     const creationSteps = preview.steps.filter((step) => !/^(?:add|grow|put|set) /.test(step)).join(', ')
     return ok({
       refusals,
@@ -92,14 +89,14 @@ async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promi
   const backup =
     vmid === undefined ? undefined : await newestBackup(reader.pve, {type: typeOf(change), vmid}, change.settings)
   const restore =
-    backup && `Restore its newest backup: homelab proxmox backup restore ${shellWord(backup.volume)} --vmid ${vmid}`
+    backup && prose`Restore its newest backup: ${homelab`proxmox backup restore ${backup.volume} --vmid ${change.id}`}`
   if (undoOf !== undefined)
     return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
   const sources = typeOf(change) === 'qemu' ? 'template, iso or image' : 'template or oci'
   const hint =
     restore === undefined
       ? `Add ${sources} to the file, or use --empty-disks to create it without data`
-      : `${restore}. To create it without data, use --empty-disks`
+      : prose`${restore}. To create it without data, use --empty-disks`
   return failure('refused', 'does not exist, and its file names no source for its disks', {hint})
 }
 
@@ -135,16 +132,9 @@ function checkSettings(
     !['lxc', 'state', 'template'].includes(key) && (node !== undefined || !needsNode(key))
   const keys = Object.keys(patch).filter((key) => isChecked(key) && (patch[key] ?? undefined) !== initial[key])
   const state = {guest, config: initial, settings: initial, running: initial, pending: []}
-  const explain = (cause: Failure): Failure => {
-    const hint = cause.hint
-      ?.replace(`set ${ANY_VMID}`, 'set VMID')
-      .replace(', or run on', ', or omit the setting and later run on')
-    return hint === undefined ? cause : {...cause, hint}
-  }
-
   const update = {...change, keys, settings: applyPatch(initial, patch)}
   return assessAgainst(state, update, context).map(({refusals = []}) => ({
-    refusals: refusals.map((refusal) => ({...refusal, failure: explain(refusal.failure)})),
+    refusals: [...refusals],
     objections: context.reader.api.warnings(configRequest(update, state)),
   }))
 }

@@ -4,7 +4,6 @@ import {nameWarnings} from '../../../domain/create/names.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
 import {isCloudInitKey} from '../../../domain/guest-config/keys.js'
-import {guestCommand} from '../../../domain/guest/native-command.js'
 import {
   diskChange,
   diskRefusal,
@@ -19,10 +18,12 @@ import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
+import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {fileRefusal} from '../../guest-config/as-root.js'
 import {nameKey} from '../../guest-config/config.js'
+import {setArgv} from '../../node/node-shell.js'
 import {StorageCheck} from '../../storage/check.js'
 import {TemplateService} from '../../template/convert.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
@@ -32,6 +33,9 @@ import {configKeys, valueToSend} from './update.js'
 
 /** Storages whose volumes can only be raw. */
 const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/
+
+/** A placeholder VMID for a guest that has none yet. */
+export const ANY_VMID = 999_999_999
 
 interface RuleContext {
   readonly reader: ClusterReader
@@ -63,7 +67,7 @@ export function assessAgainst(
   return safeTry(async function* () {
     const {config, guest} = state
     if (config['lock'] !== undefined) {
-      const hint = `Wait for its task to end: homelab proxmox task list`
+      const hint = prose`Wait for its task to end: ${homelab`proxmox task list`}`
       return ok({refusals: [{failure: failure('locked', `is locked (${textOf(config['lock'])})`, {hint})}]})
     }
 
@@ -189,7 +193,9 @@ function rootOnly(change: Change, state: GuestState): Refusal[] {
   const {node, type, vmid} = state.guest
   return rootKeysOf(change, state).map((key) => {
     const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
-    const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
+    const command = runOn('node', node)`${setArgv(type, vmid === ANY_VMID ? 'VMID' : vmid, options)}`
+    const run = change.action === 'create' ? 'omit the setting and later run' : 'run'
+    const hint = prose`Log in as root@pam with a password, or ${run} on node ${node}: ${command}`
     return {
       key,
       failure: failure('permission', 'only root@pam with a password may change this', {

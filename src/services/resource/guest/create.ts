@@ -149,6 +149,6 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
 
 /** Removes hints about flags that the create commands have but `apply` does not. */
 function withoutFlags(cause: Failure): Failure {
-  const hint = cause.hint?.replace(/,? or add --(?:allow-duplicate|replace)$/, '')
-  return hint === undefined ? cause : {...cause, hint}
+  if (typeof cause.hint !== 'string') return cause
+  return {...cause, hint: cause.hint.replace(/,? or add --(?:allow-duplicate|replace)$/, '')}
 }

@@ -10,6 +10,7 @@ import {topicOf, type Guest} from '../../../domain/guest.js'
 import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
 import {utcText} from '../../../domain/time/zone.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
@@ -48,7 +49,9 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
     ]
     const jobNames = backupJobs.map((id) => `backup job ${id}`)
     // The plan's warning about backup jobs names --purge, which `apply` does not have.
-    const planWarnings = planned.isOk() ? planned.value.warnings.filter((text) => !text.includes('--purge')) : []
+    const planWarnings = planned.isOk()
+      ? planned.value.warnings.filter((text) => !String(text).includes('--purge'))
+      : []
     const warnings = [
       ...planWarnings,
       ...(guest.status === 'stopped' ? [] : [`it is ${guest.status}, and will be stopped`]),
@@ -145,11 +148,11 @@ function requireBackup(guest: Guest, config: Config, context: PlanContext): Resu
     const gap = yield* backupGap(guest, backup, reader)
     if (gap === undefined || allowNoBackup) return ok(backup)
     if (undoOf === undefined) {
-      const hint = `Back it up with "homelab proxmox backup run ${guest.vmid}", or add --allow-no-backup to delete it anyway`
+      const hint = prose`Back it up: ${homelab`proxmox backup run ${guest.vmid}`}, or add --allow-no-backup to delete it anyway`
       return fail('refused', gap, {hint})
     }
 
-    const hint = `To delete it anyway: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid}`
+    const hint = prose`To delete it anyway: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid}`}`
     const refusal = failure('refused', `it may hold data, and ${gap}`, {hint})
     return (yield* isUntouched(guest, config, undoOf, reader).mapErr(() => refusal)) ? ok(backup) : err(refusal)
   })

@@ -5,13 +5,14 @@ import type {Values} from '../../../domain/entry/kind.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Change, ResourceId} from '../../../domain/resource/resource.js'
 import {splitList, type Settings} from '../../../domain/resource/settings.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext, Reference} from '../kind.js'
 
 /** Helpers that the resource kinds use to assess changes. */
 
 /** @param key the API key that cannot be changed. Without it, the whole change is refused */
-export function refuse(message: string, hint: string, key?: string): Assessment {
+export function refuse(message: string, hint: Prose, key?: string): Assessment {
   return {refusals: [defined({failure: failure('refused', message, {hint}), key})]}
 }
 

@@ -7,7 +7,7 @@ import {entryFields, isOn, itemsOf, type Field} from '../../../domain/resource/f
 import type {Mistake} from '../../../domain/resource/format.js'
 import type {Change, Desired, Document, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch, type Settings} from '../../../domain/resource/settings.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 import {jobFrom} from '../../../repositories/cluster/jobs.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {RetentionService} from '../../storage/retention.js'
@@ -78,7 +78,9 @@ function assessBackupJob(change: Change, context: PlanContext, row: Values) {
   if (action === 'delete') return {}
   const selects = isOn(settings['all']) || 'vmid' in settings || 'pool' in settings
   const command = (key: string) =>
-    `pvesh set /cluster/backup/${shellWord(id)} ${key in settings ? `--${key} ${shellWord(String(settings[key]))}` : `--delete ${key}`}`
+    runOn(
+      'node',
+    )`pvesh set /cluster/backup/${id} ${key in settings ? [`--${key}`, String(settings[key])] : ['--delete', key]}`
   return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context, row)]).map(
     ([login, retention]) =>
       combined([
@@ -98,7 +100,7 @@ function assessBackupJob(change: Change, context: PlanContext, row: Values) {
           (key) =>
             login !== 'root@pam' &&
             keys.includes(key) &&
-            refuse('only root@pam with a password may change this', `Run on a node: ${command(key)}`, key),
+            refuse('only root@pam with a password may change this', prose`Run on a node: ${command(key)}`, key),
         ),
       ]),
   )

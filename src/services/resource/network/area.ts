@@ -7,6 +7,7 @@ import type {Step} from '../../../domain/resource/network/interface-order.js'
 import {ABSENT, explains, hasTrace, type Fingerprints} from '../../../domain/resource/network/staged-record.js'
 import {keyOf, type Change, type Desired, type Resource, type ResourceId} from '../../../domain/resource/resource.js'
 import type {Settings} from '../../../domain/resource/settings.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
 
@@ -157,12 +158,12 @@ export function stagedByOthers({node}: Area, items: readonly StagedItem[]): Fail
   const changes = items.map(({text}) => text)
   if (node === '')
     return failure('conflict', 'the SDN has staged changes that are not part of this plan, and would take effect too', {
-      hint: 'Review and apply them: homelab proxmox sdn apply. To discard them on Proxmox VE 9: homelab proxmox api post /cluster/sdn/rollback',
+      hint: prose`Review and apply them: ${homelab`proxmox sdn apply`}. To discard them on Proxmox VE 9: ${homelab`proxmox api post /cluster/sdn/rollback`}`,
       details: {changes},
     })
   const message = `${node} has staged network changes that are not part of this plan, and would take effect too`
   return failure('conflict', message, {
-    hint: `Review and apply them: homelab proxmox network apply --node ${node}. To discard them: homelab proxmox network revert --node ${node}`,
+    hint: prose`Review and apply them: ${homelab`proxmox network apply --node ${node}`}. To discard them: ${homelab`proxmox network revert --node ${node}`}`,
     details: {node, changes},
   })
 }

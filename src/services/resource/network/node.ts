@@ -7,6 +7,7 @@ import {NODE_FIREWALL} from '../../../domain/resource/firewall/format.js'
 import type {Change, Resource} from '../../../domain/resource/resource.js'
 import {settingsFrom, splitList} from '../../../domain/resource/settings.js'
 import {isTimeZone} from '../../../domain/time/zone.js'
+import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {EntryRepository, type EntryRequest} from '../../../repositories/entry.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {matchPath, removal} from '../entry-resource.js'
@@ -70,7 +71,7 @@ export function isMember(reader: ClusterReader, node: string): ResultAsync<boole
   return reader.rows('/nodes').andThen((rows) => {
     const row = rows.find((candidate) => candidate['node'] === node)
     if (row?.['status'] !== 'offline') return ok(row !== undefined)
-    return fail('node-offline', `node ${node} is offline`, {hint: 'See: homelab proxmox node list'})
+    return fail('node-offline', `node ${node} is offline`, {hint: prose`See: ${homelab`proxmox node list`}`})
   })
 }
 
@@ -102,7 +103,7 @@ function assess(change: Change, reader: ClusterReader): ResultAsync<Assessment, 
   const {action, id, keys, settings} = change
   if (action === 'create') return missingNode(reader, id)
   if (action === 'delete') {
-    const hint = `Remove "absent". To remove the node from the cluster, run on another node: pvecm delnode ${id}`
+    const hint = prose`Remove "absent". To remove the node from the cluster, run on another node: ${runOn('node')`pvecm delnode ${id}`}`
     return okAsync({refusals: [{failure: failure('refused', 'a node cannot be deleted', {hint})}]})
   }
 

@@ -104,7 +104,7 @@ describe('the backup job', () => {
     const {id} = lab.findings()[0]!
     lab.primary.capacity = lab.primary.runs('db').length
     const [result] = (await lab.night()).results
-    expect(result?.ok === false && result.error.hint)
+    expect(String(result?.ok === false && result.error.hint))
       .to.contain(`db-${held} of db`)
       .and.contain(`autopilot ack ${id}`)
     expect((await lab.messages()).at(-1)?.text).to.contain(`autopilot ack ${id}`)
@@ -283,6 +283,6 @@ describe('the backup job', () => {
     expect(problemAfter('2', 'rollback', 'failed')).to.equal('rollback 2')
     expect(problemAfter('3', 'update', 'ok')).to.equal(undefined)
     expect(problemAfter('4', 'rollback', 'ok')).to.equal(undefined)
-    expect(problemAfter('5', 'restore-test', 'failed')).to.contain('restore-test 5')
+    expect(String(problemAfter('5', 'restore-test', 'failed'))).to.contain('restore-test 5')
   })
 })

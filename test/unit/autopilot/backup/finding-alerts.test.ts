@@ -14,8 +14,10 @@ import type {StoragePool} from '../../../../src/domain/node/physical-disk.js'
 import {DoctorService} from '../../../../src/services/doctor/doctor.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {runOn} from '../../../../src/domain/text/advice.js'
 
-const pool = (health: string) => poolFindings([{name: 'tank', node: 'pve1', health} as StoragePool], String)
+const onNode = (line: string) => runOn('node')`sh -c ${line}`
+const pool = (health: string) => poolFindings([{name: 'tank', node: 'pve1', health} as StoragePool], onNode)
 const stopped = (part: string): Diagnosis => ({
   code: 'service-stopped',
   severity: 'problem',
@@ -33,7 +35,7 @@ const RUNS: [found: Record<string, Diagnosis[]>, alerts: string[]][] = [
   [{pools: pool('DEGRADED'), disks: [UNUSED]}, []],
   [{pools: [notChecked('pools', TIMEOUT)], storages: [NAS]}, []],
   [{connection: [disconnected('https://pve1', TIMEOUT)]}, []],
-  [{connection: nodeFindings([{node: 'pve2', status: 'offline'}], [], new Map(), String)}, []],
+  [{connection: nodeFindings([{node: 'pve2', status: 'offline'}], [], new Map(), onNode)}, []],
   [{pools: pool('SUSPENDED'), disks: [UNUSED]}, ['cluster_problem critical']],
   [{disks: [UNUSED]}, ['service_recovered info']],
   [

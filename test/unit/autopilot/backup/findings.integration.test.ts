@@ -5,6 +5,7 @@ import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/ver
 import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 
 describe('findings and alerts', () => {
@@ -343,7 +344,7 @@ describe('findings and alerts', () => {
       const findings = lab.findings()
       await lab.loseState()
       const runs = await lab.nights(3)
-      expect(lab.findings()).to.deep.equal(findings)
+      expect(plain(lab.findings())).to.deep.equal(plain(findings))
       expect(lab.primary.runs('db')).to.deep.equal([held, ...runs.slice(1)])
     })
 

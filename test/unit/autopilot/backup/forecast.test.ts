@@ -88,7 +88,7 @@ describe('the forecast for destinations', () => {
     lab.usb.traits = {isPooled: true}
     lab.addCopies({}, {readBack: {share: 0.5}})
     const lines = async () => downloadLines(await forecastDestinations(lab.autopilot))
-    expect((await lines())[0]).to.contain('homelab autopilot estimate')
+    expect(String((await lines())[0])).to.contain('homelab autopilot estimate')
     await lab.night()
     // Half of 100 MiB, and 0.2 MiB of assumed changes on each of 30 nights.
     expect((await lines())[0]).to.contain('usb: verification downloads about 56 MiB per month')

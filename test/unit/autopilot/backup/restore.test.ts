@@ -66,7 +66,7 @@ describe('restore runs', () => {
     const problem = () => serviceStatus(autopilot, clock.now())[0]?.problem ?? ''
     restore = failHalfway
     await runs.restore(DB, order)
-    expect(problem()).to.contain('the last restore was not completed')
+    expect(String(problem())).to.contain('the last restore was not completed')
     restore = succeed
     await runs.restore(DB, order)
     expect(problem()).not.to.contain('the last restore was not completed')

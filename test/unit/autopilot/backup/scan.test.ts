@@ -7,6 +7,7 @@ import {chooseBackup, listBackups} from '../../../../src/autopilot/backup/lookup
 import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {DAY_MS, JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const EXISTING_FILE = fileURLToPath(import.meta.url)
@@ -366,7 +367,7 @@ describe('scanning a destination', () => {
       expect(await lab.scan()).to.include({state: 'ok'})
       const runs = await lab.nights(2)
       expect(lab.primary.runs('db')).to.deep.equal([held, ...runs])
-      expect(lab.findings()).to.deep.equal(findings)
+      expect(plain(lab.findings())).to.deep.equal(plain(findings))
     })
 
     it('a second config file leaves the backups of the same guest alone, although they do not name their file', async () => {

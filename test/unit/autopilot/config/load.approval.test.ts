@@ -14,6 +14,7 @@ import {stateFolder} from '../../../../src/config/locations.js'
 import {approve} from '../../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 describe('an approved project', () => {
   let home: ConfigFolder
@@ -81,7 +82,9 @@ describe('an approved project', () => {
     const open = async (settings: AutopilotSettings) => new StubAutopilot({settings})
     const watch = new SettingsWatch(autopilot, {load, open}, home.environment())
     expect(await watch.next()).to.equal(undefined)
-    expect(autopilot.fileProblem).to.contain('keeps running the approved version').and.contain('homelab config trust')
+    expect(plain(autopilot.fileProblem))
+      .to.contain('keeps running the approved version')
+      .and.contain('homelab config trust')
     await trust()
     expect(await check((await watch.next())!.settings)).to.deep.equal(['new', 'new'])
   })
@@ -112,7 +115,7 @@ describe('an approved project', () => {
     write('new')
     await new SettingsWatch(autopilot, {load: loadWith, open: async () => autopilot}, home.environment()).next()
     expect(received).to.equal(guests)
-    expect(autopilot.fileProblem).to.contain('keeps running the approved version')
+    expect(plain(autopilot.fileProblem)).to.contain('keeps running the approved version')
   })
 
   it('without a usable state folder, a plugin runs only while the project is unchanged', async () => {
@@ -121,7 +124,7 @@ describe('an approved project', () => {
     const settings = (await load())._unsafeUnwrap()
     expect(await check(settings)).to.deep.equal(['old', 'old'])
     write('new')
-    expect(await check(settings)).to.contain('homelab config trust')
+    expect(plain(await check(settings))).to.contain('homelab config trust')
   })
 
   it('making a plugin executable needs no new approval', async () => {

@@ -106,7 +106,7 @@ describe('archive folders', () => {
       const open = sinon.stub(SharedFolder, 'open').throws(Object.assign(new Error('denied'), {code: 'EACCES'}))
       const refused = await failed(destination.list({known: []}))
       open.restore()
-      return refused.hint
+      return String(refused.hint)
     }
 
     expect(await hint())
@@ -397,7 +397,7 @@ describe('archive folders', () => {
       fs.renameSync(lab.at('usb'), lab.at('first-disk'))
       const refusal = await failed((await lab.open('usb')).list({known: []}))
       expect(isUnreachableFailure(refusal)).to.equal(true)
-      expect(refusal.hint).to.match(/homelab autopilot backup adopt usb$/)
+      expect(String(refusal.hint)).to.match(/homelab autopilot backup adopt usb$/)
       await succeeded((await lab.open('usb')).adopt!())
       const second = (await list('usb')).medium
       expect(second).to.be.a('string').and.not.equal(first)
@@ -414,7 +414,7 @@ describe('archive folders', () => {
       fs.mkdirSync(lab.at('backup'))
       lab.values.clear()
       const refusal = await failed(store(await lab.open(), labelOf(2), lab.payload(2)))
-      expect(refusal.hint).to.match(/homelab autopilot backup adopt$/)
+      expect(String(refusal.hint)).to.match(/homelab autopilot backup adopt$/)
       expect(fs.readdirSync(lab.at('backup'))).to.deep.equal([])
 
       await succeeded((await lab.open()).adopt!())

@@ -119,8 +119,8 @@ class Lab {
         .with(Outbox, {
           dismiss: ({id}: {id: string}) => void this.reported.push(`${id} dismissed`),
           queue: ({body: text, event, name, nextStep}: Alert) => {
-            this.reported.push(`${name} ${event}: ${text}`)
-            this.steps.push(nextStep)
+            this.reported.push(`${name} ${event}: ${String(text)}`)
+            this.steps.push(nextStep?.toString())
           },
         }),
     )

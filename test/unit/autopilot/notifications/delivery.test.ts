@@ -21,6 +21,7 @@ import {dice} from '../../../helpers/placement/random-clusters.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
 import {backupFailed} from '../../../helpers/autopilot/job-lab.js'
+import {homelab} from '../../../../src/domain/text/advice.js'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
@@ -103,7 +104,7 @@ describe('messages', () => {
       name: 'Proxmox VE API',
       body: 'the cluster does not answer',
       impact: 'Missed backups: db, web.',
-      nextStep: nextStep('To see more', 'doctor'),
+      nextStep: nextStep('To see more', homelab`doctor`),
     })
     await home.minutes(5)
     home.isAway = false

@@ -3,6 +3,7 @@ import {dueMessage, type LastReceived} from '../../../../src/autopilot/notificat
 import type {NotificationEvent} from '../../../../src/autopilot/core/settings/notification.js'
 import type {SubjectChange} from '../../../../src/autopilot/core/state/messages.js'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
+import {homelab} from '../../../../src/domain/text/advice.js'
 
 const MINUTE_MS = 60_000
 const RULES = {
@@ -31,7 +32,7 @@ function story(events: Readonly<Record<number, [NotificationEvent, string]>>, mi
 const down: [NotificationEvent, string] = ['service_down', 'refuses connections']
 const up: [NotificationEvent, string] = ['service_recovered', 'was down']
 const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
-const SEE = nextStep('To see more', 'doctor')
+const SEE = nextStep('To see more', homelab`doctor`)
 
 describe('when a channel sends an alert', () => {
   it('an outage, a recovery and another outage each alert at once', () => {

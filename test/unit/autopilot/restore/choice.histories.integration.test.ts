@@ -14,6 +14,7 @@ import {planRecovery} from '../../../../src/autopilot/restore/recover/plan.js'
 import {HOUR_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {scaled} from '../../../helpers/rounds/scale.js'
+import {homelab} from '../../../../src/domain/text/advice.js'
 
 const EVENTS = ['ack', 'add', 'break', 'damage', 'delete', 'encrypt', 'fix', 'purge', 'repair', 'wipe'] as const
 /** The pauses between backups, in hours. */
@@ -160,7 +161,7 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
     autopilot,
     service: SERVICE,
     flags: {yes: true, 'dry-run': false, ...flags},
-    commandFor: () => '',
+    commandFor: () => homelab`autopilot restore`,
   }
   try {
     const {id} = await backupToRestore(context)

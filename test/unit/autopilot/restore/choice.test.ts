@@ -140,7 +140,7 @@ describe('the choice of a backup to restore', () => {
   })
 
   it('the question gives the date and the contents of each backup, oldest first', async () => {
-    const open = [{...attack(1), message: '40 of 40 files in /photos were overwritten, such as a.jpg'}]
+    const open = [{...attack(1), loss: {files: 40, how: 'overwritten' as const}}]
     const {options} = questionTexts(
       (await judge([encrypted, good], {open})) as Question,
       (time) => `${time / DAY_MS} Jan`,

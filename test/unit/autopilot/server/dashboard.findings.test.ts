@@ -3,7 +3,13 @@ import type {Hono} from 'hono'
 import {ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
 
-import type {StoredFinding, Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {parseSummary} from '../../../../src/autopilot/destinations/summary.js'
+import {
+  fromRecord,
+  toRecord,
+  type StoredFinding,
+  type Receipt,
+} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
 import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
@@ -23,6 +29,8 @@ import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
+import {homelab, prose, runOn} from '../../../../src/domain/text/advice.js'
+import {withStoredAdvice} from '../../../../src/autopilot/core/state/stored-advice.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const HOUR_MS = 3_600_000
@@ -81,7 +89,7 @@ describe('findings in the dashboard', () => {
   function start(isReadOnly = false): Hono {
     return dashboard(autopilot, {
       start: () => expect.fail('no run is started'),
-      actions: actionsOf(autopilot, {fileWords: '', environment: {home: '/root'}} as never),
+      actions: actionsOf(autopilot, {environment: {home: '/root'}} as never),
       onError: (error) => expect.fail(error.stack),
       assets: {script: '', style: ''},
       access: {credentials: new MemoryCredentials(TOKEN), hosts: ['127.0.0.1'], isReadOnly},
@@ -128,6 +136,83 @@ describe('findings in the dashboard', () => {
     return async () => (await request(path, {method: 'POST', body: new URLSearchParams({...values, finding})})).status
   }
 
+  describe('suggested commands', () => {
+    const advice = prose`Run: ${homelab`autopilot backup run db`}`
+    const BUTTON = 'href="/services/db/do/backup" title="homelab autopilot backup run db">Back up (db)</a>'
+
+    it('the command of an action becomes its button, for those who may act', async () => {
+      autopilot.catalog.saveFinding({...PROBLEM, advice})
+      expect(await get('/')).to.contain(BUTTON)
+      app = start(true)
+      expect(await get('/'))
+        .to.contain('<code>homelab autopilot backup run db</code>')
+        .and.not.to.contain('/do/')
+    })
+
+    it('any other command can only be copied', async () => {
+      for (const command of [
+        homelab`autopilot backup run db --force`,
+        homelab`autopilot backup run db --file other.yaml`,
+        homelab`autopilot backup run db git`,
+        homelab`autopilot backup run unknown`,
+        homelab`autopilot update db`,
+        runOn('node')`homelab autopilot backup run db`,
+      ]) {
+        autopilot.catalog.saveFinding({...PROBLEM, advice: command})
+        expect(await get('/')).to.contain(`<code>${String(command)}</code><button type="button" class="copy`)
+      }
+    })
+
+    it('a stored run and an open alert keep their commands', async () => {
+      const {state} = autopilot
+      state.addRun('run-1', 'backup', ['db'])
+      state.endStep('run-1', 'db', 'failed', {message: 'full', hint: advice})
+      state.messages.putSubject({
+        key: 'backup db',
+        name: 'db',
+        turns: [{at: NOW, event: 'backup_failed', text: 'full', nextStep: advice}],
+      })
+      for (const path of ['/runs/run-1', '/alerts']) expect(await get(path), path).to.contain(BUTTON)
+    })
+
+    it('a finding of version 0.6.0 is shown as plain text', async () => {
+      database.put('findings', {service: 'db', id: PROBLEM.id, finding: JSON.stringify(toRecord({...PROBLEM, advice}))})
+      expect(await get('/'))
+        .to.contain(String(advice))
+        .and.not.to.contain(BUTTON)
+    })
+
+    it('a command from a destination stays plain text in the database, even if it imitates stored advice', async () => {
+      const forged = JSON.parse(JSON.stringify(withStoredAdvice({...toRecord(PROBLEM), nextStep: advice})))
+      for (const record of [parseSummary({findings: [forged]}).findings![0]!, forged]) {
+        autopilot.catalog.saveFinding(fromRecord(record))
+        expect(await get('/'))
+          .to.contain(String(advice))
+          .and.not.to.contain(BUTTON)
+      }
+
+      store({...receiptOf(0), findings: [forged]})
+      const [replica] = autopilot.catalog.replicas(targetsOf(SETTINGS, SETTINGS.services[0]!)[0]!)
+      expect(replica?.receipt.findings?.[0]?.nextStep).to.equal(String(advice))
+    })
+
+    it('the counts of a loss are kept in the database, and do not change a signed receipt', () => {
+      const finding = {...NOTICE, advice, loss: {files: 12, how: 'lost' as const}}
+      autopilot.catalog.saveFinding(finding)
+      expect(autopilot.catalog.findings()).to.deep.equal([finding])
+      expect(toRecord(finding)).to.deep.equal(toRecord({...NOTICE, advice: String(advice)}))
+    })
+
+    it('the API lists the commands of findings and failures', async () => {
+      autopilot.catalog.saveFinding({...PROBLEM, advice})
+      const [finding] = JSON.parse(await get('/api/v1/services/db')).findings
+      expect(finding.nextSteps).to.deep.equal([String(advice)])
+      expect(finding.suggestions[0].words).to.deep.equal(['homelab', 'autopilot', 'backup', 'run', 'db'])
+      const refused = await app.request(`http://${HOST}/api/v1/runs`, {headers: {Host: HOST}})
+      expect(await refused.text()).to.contain('"suggestions":[{"words":["homelab","autopilot","token","create"')
+    })
+  })
+
   it('a restore of a backup in doubt links to both backups, and cannot be confirmed', async () => {
     const old = receiptOf(100)
     store(old)
@@ -165,7 +250,8 @@ describe('findings in the dashboard', () => {
 
   it('the next steps of a finding name a config file that is not at a default path', async () => {
     Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
-    autopilot.catalog.saveFinding({...NOTICE, advice: 'For details: homelab autopilot estimate'})
+    autopilot.catalog.saveFinding({...NOTICE, advice: prose`For details: ${homelab`autopilot estimate`}`})
+    app = start()
     expect(await get('/')).to.contain('homelab autopilot estimate --file /etc/lab.yaml')
   })
 
@@ -266,7 +352,7 @@ describe('findings in the dashboard', () => {
     }
 
     const failed = (name: string, body: string, outage?: string): void =>
-      outbox.queue({event: 'backup_failed', name, body, outage, nextStep: nextStep('To see more', 'doctor')})
+      outbox.queue({event: 'backup_failed', name, body, outage, nextStep: nextStep('To see more', homelab`doctor`)})
 
     it('the alerts page sorts alerts and findings by severity', async () => {
       failed('git', 'the disk is full')
@@ -289,7 +375,7 @@ describe('findings in the dashboard', () => {
         event: 'node_down',
         name: 'node pve2',
         body: 'offline',
-        nextStep: nextStep('To see more', 'doctor'),
+        nextStep: nextStep('To see more', homelab`doctor`),
       })
       failed('db', 'no route', 'node pve2')
       expect(await cards('Open alerts')).to.deep.equal(['bad node pve2: down'])

@@ -19,6 +19,7 @@ import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {fail, failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const COMPOSE = {strategy: 'compose', snapshot: true, restart: false} as const
 const MIGRATED = {sizeBytes: 101 * MIB}
@@ -156,7 +157,7 @@ describe('update runs', () => {
     }
     const {text, value} = await update({onPhase})
     expect(backupRuns()).to.deep.equal([value?.backupRun])
-    expect(text).to.contain('backed up first')
+    expect(plain(text)).to.contain('backed up first')
     expect(isLocked).to.equal(true)
     expect(lab.state.checkUnlocked('db').isOk()).to.equal(true)
   })
@@ -175,7 +176,7 @@ describe('update runs', () => {
     expect(await preview()).to.contain('would back up the service to')
     configure(COMPOSE, {backup: false})
     expect(await preview()).to.contain('would not back up the service')
-    expect((await update()).text).to.contain('updated without a backup')
+    expect(plain((await update()).text)).to.contain('updated without a backup')
     expect(backupRuns()).to.deep.equal([])
   })
 
@@ -211,7 +212,9 @@ describe('update runs', () => {
     await update()
     const rollbacks = new RollbackRuns(lab.autopilot)
     const [refused] = (await rollbacks.start([service], RUN_OPTIONS)).results
-    expect(refused).to.have.nested.property('error.hint').that.contains('autopilot restore db --in-place --backup')
+    expect(plain(refused))
+      .to.have.nested.property('error.hint')
+      .that.contains('autopilot restore db --in-place --backup')
     expect(isMigrated()).to.equal(true)
     const [done] = (await rollbacks.start([service], {...RUN_OPTIONS, confirmRestore: async () => true})).results
     expect(done).to.have.nested.property('value.restored.backup')

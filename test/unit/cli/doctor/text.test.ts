@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {findingsText} from '../../../../src/cli/doctor/text.js'
 import {disconnected, type CheckedDiagnosis} from '../../../../src/domain/doctor/finding.js'
 import {failure} from '../../../../src/domain/failure.js'
-import {Hints} from '../../../../src/cli/output/hints.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): CheckedDiagnosis => ({
   check: 'backups',
@@ -15,7 +15,7 @@ const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): Checked
 
 describe('findings', () => {
   const text = (findings: readonly CheckedDiagnosis[], most = 9): string[] =>
-    findingsText(findings, most, new Hints('linux'))
+    String(findingsText(findings, most))
       .split('\n')
       .filter((line) => line !== '')
 
@@ -59,7 +59,7 @@ describe('findings', () => {
     )
     const login = 'homelab auth login https://pve1:8006'
     const server = {code: 'server-unreachable', severity: 'problem', subject: 'server', message: 'no', unchecked: true}
-    expect(fixes).to.deep.equal([
+    expect(plain(fixes)).to.deep.equal([
       {...server, fix: login},
       {...server, fix: login},
       {...server, evidence: 'Look'},

@@ -4,6 +4,7 @@ import {exitCodeOfResults, failedText, resultsOf} from '../../../../src/cli/outp
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {failure} from '../../../../src/domain/failure.js'
 import type {TargetResult} from '../../../../src/services/operation/fan-out.js'
+import {homelab, prose} from '../../../../src/domain/text/advice.js'
 
 const UPID = 'UPID:pve1:1:'
 
@@ -32,6 +33,14 @@ task: ${UPID}
 hint: free some space, then try again
 `,
     )
+  })
+
+  it('a hint that lists commands keeps one line for each, also without a terminal', async () => {
+    let written = ''
+    const runtime = {env: {}, stderr: {write: (text: string) => void (written += text)}} as unknown as Runtime
+    const hint = prose`Run one of these:\nfirst: ${homelab`doctor`}\nsecond: ${homelab`top`}`
+    await reportFailure(failure('usage', 'choose', {hint}), runtime, false)
+    expect(written).to.equal('error: choose\nhint: Run one of these:\n  first: homelab doctor\n  second: homelab top\n')
   })
 
   it('a failure is highlighted in colour', async () => {

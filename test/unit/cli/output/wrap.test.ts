@@ -1,8 +1,59 @@
 import {expect} from 'chai'
 
-import {render} from '../../../../src/cli/output/render.js'
+import {render, type RenderOptions} from '../../../../src/cli/output/render.js'
 import {wrapProse} from '../../../../src/cli/output/wrap.js'
 import {runCommand} from '../../../helpers/cli/run-command.js'
+import {homelab, prose} from '../../../../src/domain/text/advice.js'
+
+describe('suggested commands in the output', () => {
+  const command = homelab`proxmox vm start ${'my db'}`
+  const text = "homelab proxmox vm start 'my db'"
+
+  for (const [advice, lines] of [
+    [prose`To start it: ${command}. Then wait`, ['To start it:', `    ${text}`, '  Then wait']],
+    [prose`Run "${command}", or "${command}".`, ['Run', `    ${text}`, '  or', `    ${text}`]],
+    [prose`Start it (${command}), and wait`, ['Start it:', `    ${text}`, '  and wait']],
+    [prose`off (to start: ${command})`, ['off; to start:', `    ${text}`]],
+    [prose`db is off\n  ${command}\nok`, ['db is off', `  ${text}`, 'ok']],
+  ] as const) {
+    it(`a command gets its own line only on a terminal: ${JSON.stringify(advice)}`, () => {
+      expect(wrapProse(advice, 20).split('\n')).to.deep.equal(lines)
+      expect(wrapProse(advice, undefined)).to.equal(String(advice))
+    })
+  }
+
+  it('control characters in a command are escaped', () => {
+    for (const width of [80, undefined])
+      expect(wrapProse(homelab`context use ${'a\r\n\u001B[2J'}`, width).trim()).to.equal(
+        String.raw`homelab context use 'a\x0d\n\x1b[2J'`,
+      )
+  })
+
+  it('a footnote with a command is printed below its table, once', async () => {
+    const rows = ['a', 'b'].map((name) => ({name, fix: prose`run ${command}`}))
+    const columns = [{key: 'name'}, {key: 'fix', isFootnote: true}]
+    const table = await render(rows, {columns}, {format: 'table', header: false, terminalWidth: 200})
+    expect(table._unsafeUnwrap()).to.equal(`a\nb\n\na, b: run\n    ${text}\n`)
+  })
+
+  it('CSV, YAML and jq get advice as text', async () => {
+    const shown = async (options: Partial<RenderOptions>) =>
+      (await render([{fix: command}], {}, {format: 'json', header: true, ...options}))._unsafeUnwrap()
+    expect(await shown({format: 'csv'})).to.equal(`fix\r\n${text}\r\n`)
+    expect(await shown({format: 'yaml'})).to.include(`- fix: ${text}\n  suggestions:\n`)
+    expect(await shown({jq: '.[0] | .fix, .suggestions[0].words[-1]'})).to.equal(`${text}\nmy db\n`)
+  })
+
+  it('the JSON of a failure has the words of its hint', async () => {
+    const {stdout} = await runCommand(['proxmox', 'vm', 'list', '--json'])
+    expect(JSON.parse(stdout)).to.have.deep.nested.property('error.suggestions[0].words', [
+      'homelab',
+      'auth',
+      'login',
+      'https://HOST:8006',
+    ])
+  })
+})
 
 describe('word wrapping', () => {
   it('prose wraps between words and keeps its indentation', () => {
@@ -16,10 +67,8 @@ describe('word wrapping', () => {
   })
 
   for (const whole of [
-    'homelab autopilot backup restore photos --to . --yes',
-    "homelab proxmox backup notes web@latest 'First, this. Then that'",
+    "'First, this. Then that'",
     '(2026-01-31 12:00:05)',
-    'sudo systemctl restart homelab-autopilot',
     '"any-program --with several flags"',
     'https://pve1.lan:8006/a-long-path?token=0123456789',
   ]) {
@@ -49,7 +98,7 @@ describe('word wrapping', () => {
     expect((await runCommand(argv)).stderr.trim().split('\n')).to.have.length(2)
     const {stderr} = await runCommand(argv, {terminalWidth: 30})
     expect(stderr).to.include(
-      'error: no cluster is\n  configured\nhint: to log in:\n  homelab auth login https://HOST:8006\n',
+      'error: no cluster is\n  configured\nhint: to log in:\n    homelab auth login https://HOST:8006\n',
     )
   })
 })

@@ -78,9 +78,9 @@ describe('unpacking without other programs', () => {
   })
 
   it('a missing program is reported with the command that installs it on this system', () => {
-    expect(unpackerFor('zst', 'darwin')._unsafeUnwrapErr().hint).to.contain('brew install zstd')
-    expect(unpackerFor('bz2', 'win32')._unsafeUnwrapErr().hint).to.contain('scoop install bzip2')
-    expect(unpackerFor('zst', 'linux')._unsafeUnwrapErr().hint).to.contain('apt install zstd')
+    expect(String(unpackerFor('zst', 'darwin')._unsafeUnwrapErr().hint)).to.contain('brew install zstd')
+    expect(String(unpackerFor('bz2', 'win32')._unsafeUnwrapErr().hint)).to.contain('scoop install bzip2')
+    expect(String(unpackerFor('zst', 'linux')._unsafeUnwrapErr().hint)).to.contain('apt install zstd')
   })
 
   it('a missing program is reported before the download', async () => {

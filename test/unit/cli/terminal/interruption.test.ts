@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import sinon from 'sinon'
 import {Interruption} from '../../../../src/cli/terminal/interruption.js'
 import {failure} from '../../../../src/domain/failure.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 describe('an interruption', () => {
   it('an interruption reports the completed steps and the running tasks', () => {
@@ -18,12 +19,12 @@ describe('an interruption', () => {
       details: {running: ['UPID:a:', 'UPID:c:']},
       hint: 'to wait for it again: homelab proxmox task wait UPID:a: UPID:c:',
     }
-    expect(interruption.asFailure(failure('unexpected', 'aborted'))).to.deep.equal({
+    expect(plain(interruption.asFailure(failure('unexpected', 'aborted')))).to.deep.equal({
       kind: 'terminated',
       message: 'terminated; the task is still running',
       ...running,
     })
-    expect(interruption.withRunning(failure('timeout', 'late'))).to.deep.equal({
+    expect(plain(interruption.withRunning(failure('timeout', 'late')))).to.deep.equal({
       kind: 'timeout',
       message: 'late',
       ...running,

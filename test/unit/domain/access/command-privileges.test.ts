@@ -8,6 +8,7 @@ import {
   recordedUses,
 } from '../../../../src/domain/access/command-privileges.js'
 import {grantCommands, grantOf} from '../../../../src/domain/access/grant-commands.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const COMMANDS = [
   {id: 'proxmox:vm:create', hiddenAliases: ['proxmox:vm:new']},
@@ -92,13 +93,13 @@ describe('granting privileges', () => {
   it('the suggested role has all needed privileges, on the paths that need them', () => {
     const vms = {path: '/vms', privileges: ['VM.Audit', 'VM.Backup']}
     const storage = {path: '/storage', privileges: ['Datastore.AllocateSpace']}
-    expect(grantCommands([storage, vms], 'ci', ann)).to.deep.equal([
+    expect(plain(grantCommands([storage, vms], 'ci', ann))).to.deep.equal([
       'homelab proxmox role create ci --privileges Datastore.AllocateSpace,VM.Audit,VM.Backup',
       'homelab proxmox acl add /storage --user ann@pve --role ci',
       'homelab proxmox acl add /vms --user ann@pve --role ci',
     ])
     expect(
-      grantCommands([{path: '/', privileges: ['Sys.Audit']}, vms], 'ci', {kind: 'token', id: 'a@pve!b'}),
+      plain(grantCommands([{path: '/', privileges: ['Sys.Audit']}, vms], 'ci', {kind: 'token', id: 'a@pve!b'})),
     ).to.deep.equal([
       'homelab proxmox role create ci --privileges Sys.Audit,VM.Audit,VM.Backup',
       "homelab proxmox acl add / --token 'a@pve!b' --role ci",
@@ -112,7 +113,8 @@ describe('granting privileges', () => {
       {id: 'Power', privileges: ['VM.PowerMgmt']},
       {id: 'User', privileges: ['VM.Audit', 'VM.PowerMgmt']},
     ]
-    const grant = (held: string[]) => grantOf({path: '/vms/100', privileges: ['VM.PowerMgmt']}, held, roles, ann)
+    const grant = (held: string[]) =>
+      String(grantOf({path: '/vms/100', privileges: ['VM.PowerMgmt']}, held, roles, ann))
     expect(grant([])).to.equal('homelab proxmox acl add /vms/100 --user ann@pve --role Power')
     expect(grant(['Sys.Audit', 'VM.Audit'])).to.equal('homelab proxmox acl add /vms/100 --user ann@pve --role User')
     // The only role that fits allows everything.

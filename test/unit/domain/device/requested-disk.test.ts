@@ -33,7 +33,7 @@ describe('a requested disk', () => {
             source.kind === 'volume' ? source.volume : storage === undefined ? 'without a storage' : `on ${storage}`
           return [source.kind, where, ...(type === 'lxc' ? ['at', options.get('mp')] : [])].join(' ')
         },
-        ({hint, message}) => (/^Unused disks/.test(hint ?? '') ? hint : message),
+        ({hint, message}) => (/^Unused disks/.test(String(hint)) ? hint : message),
       )
       expect(found).to.equal(expected)
     })

@@ -3,11 +3,13 @@ import {replicationFindings} from '../../../../src/domain/doctor/replication-rul
 import type {Diagnosis} from '../../../../src/domain/doctor/finding.js'
 import {cephFindings, physicalDiskFindings, poolFindings} from '../../../../src/domain/doctor/hardware-rules.js'
 import type {DiskCondition, PhysicalDisk} from '../../../../src/domain/node/physical-disk.js'
+import {Advice} from '../../../../src/domain/text/advice.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const NOW = Date.parse('2026-12-21T12:00:00Z')
-const onNode = (line: string, node = 'server') => `${node}$ ${line}`
+const onNode = (line: string, node = 'server') => new Advice([`${node}$ ${line}`])
 const brief = (found: readonly Diagnosis[]) =>
-  found.map(({evidence, fix, message, severity, subject}) => [severity, `${subject}: ${message}`, evidence, fix])
+  found.map(({evidence, fix, message, severity, subject}) => [severity, `${subject}: ${message}`, evidence, plain(fix)])
 
 describe('doctor: hardware', () => {
   const disk = (more: DiskCondition & Partial<PhysicalDisk>) =>

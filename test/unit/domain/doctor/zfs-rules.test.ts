@@ -2,14 +2,16 @@ import {expect} from 'chai'
 
 import {explains, fullPoolFinding, fullPools, zfsErrorFindings} from '../../../../src/domain/doctor/zfs-rules.js'
 import {GIB} from '../../../../src/domain/units.js'
+import {Advice} from '../../../../src/domain/text/advice.js'
 
+const onNode = (line: string) => new Advice([line])
 const TANK = {name: 'tank', node: 'pve1', health: 'ONLINE'}
 
 describe('doctor: ZFS pools', () => {
   it('any error count of a disk is a warning, unless a worse finding covers it', () => {
     const codes = (counts: object, pool = {}) => {
       const devices = [{name: 'sda', read: 0, write: 0, checksum: 0, ...counts}]
-      return zfsErrorFindings({...TANK, devices, ...pool}, String).map(({code, severity}) => `${severity} ${code}`)
+      return zfsErrorFindings({...TANK, devices, ...pool}, onNode).map(({code, severity}) => `${severity} ${code}`)
     }
     expect(codes({})).to.deep.equal([])
     for (const kind of ['read', 'write', 'checksum'])
@@ -22,7 +24,7 @@ describe('doctor: ZFS pools', () => {
 
   it("ZFS's reserve does not count as free space", () => {
     const judge = (sizeBytes: number, allocatedBytes: number) =>
-      fullPools([{...TANK, sizeBytes, allocatedBytes}], []).map((pool) => fullPoolFinding(pool, String))[0]
+      fullPools([{...TANK, sizeBytes, allocatedBytes}], []).map((pool) => fullPoolFinding(pool, onNode))[0]
     // The figures of a real pool that had no space left.
     expect(judge(671_088_640, 537_698_304)).to.include({code: 'pool-full', message: '100% full'})
     expect(judge(320 * GIB, 280 * GIB)).to.include({code: 'pool-nearly-full', evidence: 'at most 30 GiB free'})

@@ -11,6 +11,7 @@ import {
 import {loginUser} from '../../../../src/domain/template/login-user.js'
 import {checkGuestName} from '../../../../src/domain/guest/name.js'
 import {OS_TYPES} from '../../../../src/domain/create/vm-hardware.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const own: CloudImage = {
   name: 'debian-13',
@@ -47,14 +48,14 @@ describe('the catalog of images', () => {
   it('an unknown image name gets a suggestion', () => {
     const {details, hint, kind} = imageNamed(officialImages(), 'ubuntu-24.40')._unsafeUnwrapErr()
     expect(kind).to.equal('not-found')
-    expect(hint).to.contain('Did you mean "ubuntu-24.04"?')
+    expect(plain(hint)).to.contain('Did you mean "ubuntu-24.04"?')
     expect(details?.['images']).to.include('fedora-45')
   })
 
   it('an image gets a warning only after its last supported month', () => {
     const image = {...own, endOfLife: '2027-04'}
     expect(endOfLifeWarnings(image, Date.parse('2027-04-30T23:59:59Z'))).to.deep.equal([])
-    expect(endOfLifeWarnings(image, Date.parse('2027-05-01T00:00:00Z'))[0]).to.contain('end of life in 2027-04')
+    expect(plain(endOfLifeWarnings(image, Date.parse('2027-05-01T00:00:00Z'))[0])).to.contain('end of life in 2027-04')
     expect(endOfLifeWarnings(own, Date.parse('2099-01-01'))).to.deep.equal([])
   })
 

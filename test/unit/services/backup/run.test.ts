@@ -99,7 +99,7 @@ describe('backing up a guest', () => {
     const {service} = setUp({tasks: [[task(101)]]})
     const warnings: string[] = []
     const plan = service.planQueued(db, {mode: 'snapshot', storage: 'nas', protected: true}, () => {})._unsafeUnwrap()
-    await plan.apply({...OPTIONS, detach: true, onWarning: (text) => void warnings.push(text)})
+    await plan.apply({...OPTIONS, detach: true, onWarning: (text) => void warnings.push(String(text))})
     expect(warnings.join()).to.contain('did not protect it')
   })
 

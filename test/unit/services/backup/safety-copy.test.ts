@@ -10,6 +10,7 @@ import {BackupStorages} from '../../../../src/services/backup/choose-storage.js'
 import {BackupChangeService} from '../../../../src/services/backup/change.js'
 import {BackupRunService} from '../../../../src/services/backup/run.js'
 import {SafetyCopies} from '../../../../src/services/backup/safety-copy.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
@@ -90,7 +91,7 @@ describe('safety copies of restores', () => {
     changes.setNotes.callsFake(() => errAsync(failure('unexpected', 'volume notes are not supported')))
     const failed = (await make())._unsafeUnwrapErr()
     expect(failed.message).to.contain('nothing was restored').and.to.contain('volume notes are not supported')
-    expect(failed.hint).to.contain('--no-safety-copy')
+    expect(plain(failed.hint)).to.contain('--no-safety-copy')
     expect(changes.delete.firstCall.args[0]).to.include({volume, protected: false})
   })
 

@@ -12,7 +12,7 @@ describe('the hint for an unknown template', () => {
   const hintFor = (name: string) => findTemplate(guests, 'qemu', name)._unsafeUnwrapErr().hint
 
   it('suggests only templates of the requested guest type', () => {
-    expect(hintFor('ubunto')).to.include('Did you mean "ubuntu"?')
-    expect(hintFor('alpino')).to.equal('See: homelab proxmox template list -l type=qemu')
+    expect(String(hintFor('ubunto'))).to.include('Did you mean "ubuntu"?')
+    expect(String(hintFor('alpino'))).to.equal('See: homelab proxmox template list -l type=qemu')
   })
 })

@@ -5,6 +5,7 @@ import sinon from 'sinon'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {NewGuestRepository, GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {createTask, NewGuestService, type NewGuestRequest} from '../../../../src/services/create/submit.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
@@ -174,7 +175,7 @@ describe('creating guests without a source', () => {
     answers(errAsync(lost), errAsync(lost))
     const failed = (await create(request({vmid: 150})))._unsafeUnwrapErr()
     expect(failed).to.deep.include({kind: 'outcome-unknown', details: {vmid: 150, name: 'web', node: 'a'}})
-    expect(failed.hint).to.contain('task list --node a')
+    expect(plain(failed.hint)).to.contain('task list --node a')
   })
 
   it('a failed creation task names its guest', async () => {

@@ -10,6 +10,7 @@ import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {DownloadRepository} from '../../../../src/repositories/storage/files.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {vmRequest as request} from '../../../helpers/guests/vm-request.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {planGuests} from '../../../../src/services/create/create.js'
@@ -98,7 +99,7 @@ describe('creating VMs', () => {
     guests.config.callsFake(() => okAsync({boot: 'order=scsi0'}))
     const failed = (await create(fromUrl))._unsafeUnwrapErr()
     expect(failed.message).to.contain('scsi0 is missing')
-    expect(failed.hint).to.contain('vm delete 101')
+    expect(plain(failed.hint)).to.contain('vm delete 101')
     expect(failed.details).to.deep.include({done: ['create'], vmid: 101})
   })
 

@@ -3,6 +3,7 @@ import {errAsync, okAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {GuestInterface} from '../../../../src/domain/guest/address.js'
 import {AddressService} from '../../../../src/services/guest/addresses.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {AddressRepository} from '../../../../src/repositories/guest/agent.js'
@@ -49,12 +50,12 @@ describe('AddressService', () => {
   it("keeps the agent's failure when the configuration has no address either", async () => {
     const failed = (await service({agent: silent}).find(vm))._unsafeUnwrapErr()
     expect(failed).to.deep.include({kind: 'conflict', details: silent.details})
-    expect(failed.hint).to.contain('homelab proxmox vm wait web --for agent')
+    expect(plain(failed.hint)).to.contain('homelab proxmox vm wait web --for agent')
   })
 
   it('explains how to start a stopped VM', async () => {
     const failed = (await service({agent: stopped}).find(vm))._unsafeUnwrapErr()
-    expect(failed.hint).to.equal('Start it first: homelab proxmox vm start web')
+    expect(plain(failed.hint)).to.equal('Start it first: homelab proxmox vm start web')
   })
 
   it('does not mistake missing rights or a lost network for a silent agent', async () => {

@@ -3,6 +3,7 @@ import {errAsync, okAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {PowerService, type PowerVerb} from '../../../../src/services/guest/power.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {shellWord} from '../../../../src/domain/text/shell-words.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
@@ -171,7 +172,7 @@ describe('stopping a guest that is still shutting down', () => {
     const row = {upid: SHUTDOWN, node: 'pve1', type: 'qmshutdown', user: 'root@pam', startedAt: ''}
     taskList.list.callsFake(() => okAsync([{...row, state: 'running'}]))
     const failed = (await power('stop'))._unsafeUnwrapErr()
-    expect(failed).to.deep.include({
+    expect(plain(failed)).to.deep.include({
       kind: 'locked',
       message: 'cannot stop db (VM 100): a shutdown is still in progress',
       hint: `To end the shutdown: homelab proxmox task stop ${shellWord(SHUTDOWN)}`,

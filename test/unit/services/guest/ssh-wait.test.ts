@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync} from 'neverthrow'
 import {failure} from '../../../../src/domain/failure.js'
+import type {Prose} from '../../../../src/domain/text/advice.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {AddressService} from '../../../../src/services/guest/addresses.js'
 import {ProbeService} from '../../../../src/services/guest/probe.js'
@@ -66,7 +67,11 @@ async function waitFor(changes: Partial<typeof READY>) {
   const notes: string[] = []
   const endpointOf = async (host: string) => (boot.usesProxy ? undefined : {host, port: 22})
   const request = {filter: {}, prefersAgent: boot.prefersAgent, untilDeadline: boot.timeout !== NEVER, endpointOf}
-  const options = {deadline: boot.timeout * 1000, signal: interrupt.signal, onNote: (text: string) => notes.push(text)}
+  const options = {
+    deadline: boot.timeout * 1000,
+    signal: interrupt.signal,
+    onNote: (text: Prose) => notes.push(String(text)),
+  }
   const result = await pve.service(SshWaitService).wait(boot.isContainer ? {...VM, type: 'lxc'} : VM, request, options)
   return {outcome: result.isOk() ? 'connect' : result.error.kind, seconds: seconds(), notes}
 }

@@ -7,6 +7,7 @@ import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {UnlockService} from '../../../../src/services/guest/unlock.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const WEB: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'pve2', status: 'running', template: false, tags: []}
@@ -53,7 +54,7 @@ describe('whether a lock was left behind', () => {
   it('keeps the lock of a migration that still runs on the source node', async () => {
     const {changes, preview} = (await planUnlock({tasks: [MIGRATION]}))._unsafeUnwrap()
     expect(changes).to.equal(false)
-    expect(preview.refused?.hint).to.contain(MIGRATION.upid)
+    expect(plain(preview.refused?.hint)).to.contain(MIGRATION.upid)
   })
 
   it('finds no lock if its task ends between the requests', async () => {

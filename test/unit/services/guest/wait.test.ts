@@ -106,7 +106,7 @@ describe('WaitService', () => {
     await world.wait(
       [condition],
       {},
-      {deadline: world.clock.now() + minutes * MINUTE, onNote: (text) => notes.push(text)},
+      {deadline: world.clock.now() + minutes * MINUTE, onNote: (text) => notes.push(String(text))},
     )
     return notes
   }

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 
 import type {Guest} from '../../../../src/domain/guest.js'
 import {resolveGuest} from '../../../../src/services/lookup/guests.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const guest = (vmid: number, name: string, type: Guest['type'], node = 'pve1'): Guest => ({
   vmid,
@@ -30,15 +31,17 @@ describe('finding guests of both kinds', () => {
     const failed = resolveGuest(guests, undefined, 'twin')._unsafeUnwrapErr()
     expect(failed.kind).to.equal('ambiguous-name')
     expect(failed.message).to.equal('2 guests are called "twin"')
-    expect(failed.hint).to.contain('VM 101 (on pve1), container 201 (on pve2)')
+    expect(plain(failed.hint)).to.contain('VM 101 (on pve1), container 201 (on pve2)')
     expect(resolveGuest(guests, 'lxc', 'twin')._unsafeUnwrap().vmid).to.equal(201)
   })
 
   it('names the right command for a guest of the other type', () => {
     const container = resolveGuest(guests, 'qemu', '200')._unsafeUnwrapErr()
     expect(container.message).to.equal('"200" is a container, not a VM')
-    expect(container.hint).to.equal('See: homelab proxmox lxc show 200')
-    expect(resolveGuest(guests, 'lxc', 'web')._unsafeUnwrapErr().hint).to.equal('See: homelab proxmox vm show web')
+    expect(plain(container.hint)).to.equal('See: homelab proxmox lxc show 200')
+    expect(plain(resolveGuest(guests, 'lxc', 'web')._unsafeUnwrapErr().hint)).to.equal(
+      'See: homelab proxmox vm show web',
+    )
   })
 
   it('explains that guests on an offline node can be found only by VMID', () => {
@@ -48,7 +51,7 @@ describe('finding guests of both kinds', () => {
     }
     const some = [...guests, nameless(103, 'qemu', 'pve3'), nameless(102, 'qemu', 'pve3'), nameless(202, 'lxc', 'pve2')]
     const hint = (type: Guest['type'] | undefined, name: string) =>
-      resolveGuest(some, type, name)._unsafeUnwrapErr().hint
+      String(resolveGuest(some, type, name)._unsafeUnwrapErr().hint)
     expect(hint('qemu', 'ci')).to.equal(
       'VMs of nodes that are offline have no names now, but their VMIDs work: 102, 103 on pve3. See: homelab proxmox vm list',
     )
@@ -56,12 +59,12 @@ describe('finding guests of both kinds', () => {
     expect(hint(undefined, 'ci')).to.contain('work: 202 on pve2; 102, 103 on pve3. ')
     expect(hint('qemu', '999')).to.equal('See: homelab proxmox vm list')
     expect(resolveGuest(some, 'qemu', '102')._unsafeUnwrap().node).to.equal('pve3')
-    expect(resolveGuest(guests, 'qemu', 'ci')._unsafeUnwrapErr().hint).to.equal('See: homelab proxmox vm list')
+    expect(plain(resolveGuest(guests, 'qemu', 'ci')._unsafeUnwrapErr().hint)).to.equal('See: homelab proxmox vm list')
   })
 
   it('suggests the nearest of both kinds', () => {
     const failed = resolveGuest(guests, undefined, 'dnz')._unsafeUnwrapErr()
     expect(failed.message).to.equal('guest "dnz" not found')
-    expect(failed.hint).to.contain('"dns"')
+    expect(plain(failed.hint)).to.contain('"dns"')
   })
 })

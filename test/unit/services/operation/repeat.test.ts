@@ -7,6 +7,7 @@ import type {TaskSummary} from '../../../../src/domain/task/task.js'
 import {isGuestLockTimeout} from '../../../../src/repositories/failure.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../../src/services/operation/repeat.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
@@ -94,7 +95,7 @@ describe('a task whose response is lost', () => {
     const never = answering(errAsync(lost), errAsync(failure('conflict', 'the snapshot exists')))
     const failed = (await startTask(new StubPve(), task, never.send))._unsafeUnwrapErr()
     expect(failed).to.include({kind: 'outcome-unknown', message: lost.message})
-    expect(failed.hint).to.contain('task list --node a --type qmsnapshot')
+    expect(plain(failed.hint)).to.contain('task list --node a --type qmsnapshot')
   })
 
   it("a lost task is searched by the server's clock", async () => {

@@ -4,6 +4,7 @@ import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {AgentRepository, type CommandState} from '../../../../src/repositories/guest/agent.js'
 import {AgentService} from '../../../../src/services/shell/agent.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
@@ -94,7 +95,7 @@ describe('AgentService.exec', () => {
     const {service} = world([running])
     const failed = (await service.exec(vm, {command: ['sleep', '9']}, {deadline: 5000}))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('timeout')
-    expect(failed.hint).to.contain('homelab proxmox vm exec web -- kill 7')
+    expect(plain(failed.hint)).to.contain('homelab proxmox vm exec web -- kill 7')
   })
 
   it('the outcome is unknown if the agent stops responding while starting a command', async () => {

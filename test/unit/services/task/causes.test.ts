@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 
 import {taskFailure} from '../../../../src/services/task/causes.js'
+import {plain} from '../../../helpers/cli/plain.js'
 
 const failureOf = (exitStatus: string, ...log: string[]) => {
   const upid = 'UPID:pve1:00005A3F:000B574D:6B0178DD:qmigrate:100:root@pam!t1:'
@@ -45,7 +46,7 @@ describe('the failure of a task', () => {
       const log = ['tar: Ignoring unknown extended header keyword', cause, 'tar: Unexpected EOF in archive']
       const failed = taskFailure('restore', {upid, outcome: 'failed', exitStatus, durationSeconds: 2}, log)
       expect(failed.message).to.equal(`restore failed: ${cause}`)
-      expect(failed.hint).to.match(/^For the full log/)
+      expect(plain(failed.hint)).to.match(/^For the full log/)
     })
   }
 
@@ -53,6 +54,6 @@ describe('the failure of a task', () => {
     const failed = failureOf('it broke', 'one', 'two')
     expect(failed.message).to.equal('migration of web failed: it broke')
     expect(failed.taskLog).to.deep.equal(['one', 'two', 'TASK ERROR: it broke'])
-    expect(failed.hint).to.match(/^For the full log: homelab proxmox task log '?UPID:/)
+    expect(plain(failed.hint)).to.match(/^For the full log: homelab proxmox task log '?UPID:/)
   })
 })

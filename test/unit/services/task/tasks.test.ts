@@ -118,7 +118,7 @@ describe('waiting for a task', () => {
     const {service, tasks} = setUp(ended('WARNINGS: 1'))
     tasks.log.callsFake(() => okAsync(['WARN: old machine', 'TASK WARNINGS: 1']))
     const warnings: string[] = []
-    const done = await service.waitOk(UPID, 'clone', {deadline: 1e9, onWarning: (text) => warnings.push(text)})
+    const done = await service.waitOk(UPID, 'clone', {deadline: 1e9, onWarning: (text) => warnings.push(String(text))})
     expect(done._unsafeUnwrap()).to.deep.include({outcome: 'warnings', warnings: ['old machine']})
     expect(warnings).to.have.length(1)
   })

@@ -5,6 +5,7 @@ import {explainedReasons} from '../../../../src/domain/task/cause.js'
 import {outcomeOf, type TaskSummary} from '../../../../src/domain/task/task.js'
 import {TaskWhyService, type TaskExplanation} from '../../../../src/services/task/why.js'
 import {shellWord} from '../../../../src/domain/text/shell-words.js'
+import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {TaskService} from '../../../../src/services/task/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
@@ -210,7 +211,7 @@ describe('why a task ended as it did', () => {
       expect(causes.map((cause) => cause.reason)).to.deep.equal([reason])
       expect(causes[0]!.cause).to.match(/\.$/)
       expect(causes[0]!.cause).not.to.match(/undefined| {2}|\(\)/)
-      expect(command).to.equal(next ?? `homelab proxmox task log ${shellWord(UPID)}`)
+      expect(String(command)).to.equal(next ?? `homelab proxmox task log ${shellWord(UPID)}`)
     })
   }
 
@@ -255,7 +256,7 @@ describe('why a task ended as it did', () => {
     })
     expect(lines.map(({line}) => line)).to.deep.equal([4, 6, 8])
     expect(causes.map(({reason}) => reason)).to.deep.equal(['guest-locked', 'guest-unknown'])
-    expect(next).to.equal('homelab proxmox vm unlock 100 --dry-run')
+    expect(plain(next)).to.equal('homelab proxmox vm unlock 100 --dry-run')
   })
 
   it("finds QEMU's error before its exit", async () => {
@@ -281,7 +282,10 @@ describe('why a task ended as it did', () => {
       [2, 'info'],
       [3, 'info'],
     ])
-    expect(explained.causes[0]).to.include({reason: 'task-died', next: 'homelab proxmox vm unlock 100 --dry-run'})
+    expect(plain(explained.causes[0])).to.include({
+      reason: 'task-died',
+      next: 'homelab proxmox vm unlock 100 --dry-run',
+    })
     expect(explained.guest).to.include({name: 'web', lock: 'clone'})
   })
 
@@ -296,7 +300,7 @@ describe('why a task ended as it did', () => {
       exit: 'WARNINGS: 1',
       log: ['WARN: no efidisk configured! Using temporary efivars disk.', 'TASK WARNINGS: 1'],
     })
-    expect(warned).to.include({state: 'warnings', next: 'homelab proxmox vm show 100'})
+    expect(plain(warned)).to.include({state: 'warnings', next: 'homelab proxmox vm show 100'})
     expect(warned.causes.map(({reason}) => reason)).to.deep.equal(['no-efi-disk'])
     expect(warned.lines).to.deep.equal([
       {line: 1, text: 'WARN: no efidisk configured! Using temporary efivars disk.', level: 'warning'},
@@ -317,13 +321,13 @@ describe('why a task ended as it did', () => {
   it('says what a running task waits for', async () => {
     const waiting = await why({log: ['trying to acquire lock...']})
     expect(waiting.causes.map(({reason}) => reason)).to.deep.equal(['waits-for-lock'])
-    expect(waiting.next).to.equal(`homelab proxmox task log ${shellWord(UPID)} --follow`)
+    expect(plain(waiting.next)).to.equal(`homelab proxmox task log ${shellWord(UPID)} --follow`)
     expect((await why({log: ['trying to acquire lock...', ' OK']})).causes).to.deep.equal([])
   })
 
   it('names no command for a guest that is not known', async () => {
     const {causes, next} = await why({exit: 'VM is locked (clone)', guests: []})
     expect(causes[0]).not.to.have.property('next')
-    expect(next).to.equal(`homelab proxmox task log ${shellWord(UPID)}`)
+    expect(plain(next)).to.equal(`homelab proxmox task log ${shellWord(UPID)}`)
   })
 })

@@ -7,6 +7,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Docker} from './definitions.js'
 import {realPaths} from './describe.js'
 import type {ApplicationRecord} from './record.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const FOLDER_LABEL = `${LABEL}.project.working_dir`
 
@@ -46,7 +47,7 @@ export function checkNames(
         'conflict',
         `the container name ${taken.name} is taken by a container that is not part of ${service.name}`,
         {
-          hint: `Remove that container, or rename it: docker rename ${taken.name} NEW_NAME`,
+          hint: prose`Remove that container, or rename it: ${runOn('host')`docker rename ${taken.name} NEW_NAME`}`,
         },
       )
     }
@@ -68,7 +69,7 @@ export function checkNames(
         'conflict',
         `another Compose project in the folder ${foreign} uses the name ${record.compose?.name} on this host`,
         {
-          hint: 'Remove the containers of that project with docker compose down, or restore the files with --to DIR',
+          hint: prose`Remove the containers of that project with ${runOn('host')`docker compose down`}, or restore the files with --to DIR`,
         },
       )
     }
@@ -78,7 +79,7 @@ export function checkNames(
     const name = removed.find(({mounts}) => mounts.some(({volume}) => isAnonymous(volume)))?.name
     if (name === undefined) return ok()
     return fail('conflict', `${name} was started with --rm, so stopping it deletes its anonymous volumes`, {
-      hint: `Back up the current data of those volumes if you need it, then run: docker stop ${name}`,
+      hint: prose`Back up the current data of those volumes if you need it, then run: ${runOn('host')`docker stop ${name}`}`,
     })
   })
 }

@@ -7,6 +7,7 @@ import {post} from './engine-api.js'
 import type {HostVolume} from './host.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Creates any of an application's Docker volumes and networks that are missing on the host. Passes on the failures of
@@ -56,9 +57,9 @@ export function recreateContainers(
   record: ApplicationRecord,
   images: ReadonlyMap<string, string>,
   daemon: Docker,
-): ResultAsync<string[], Failure> {
+): ResultAsync<Prose[], Failure> {
   return safeTry(async function* () {
-    const warnings: string[] = []
+    const warnings: Prose[] = []
     let present = yield* membersOf(record, daemon)
     // Remove the containers that differ from the backup. This breaks any containers that share their network, so loop
     // to remove those too.
@@ -97,12 +98,14 @@ export function isOutdated(
  * Removes a Compose container, but keeps its volumes. Any other container is renamed instead, because it may hold the
  * only copy of its settings.
  */
-function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): ResultAsync<string[], Failure> {
+function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): ResultAsync<Prose[], Failure> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
   const aside = `${name}-replaced-${id.slice(0, 12)}`
   return docker(['update', '--restart=no', id], daemon)
     .andThen(() => docker(['rename', id, aside], daemon))
-    .map(() => [`the container ${name} differed from the backup, and was renamed. To delete it: docker rm ${aside}`])
+    .map(() => [
+      prose`the container ${name} differed from the backup, and was renamed. To delete it: ${runOn('host')`docker rm ${aside}`}`,
+    ])
 }
 
 /**

@@ -1,7 +1,6 @@
 import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {shellLine} from '../../../../domain/text/shell-words.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import type {ImageOf, Metadata} from '../../databases/restore.js'
 import type {Container} from '../compose/types.js'
@@ -21,6 +20,7 @@ import {findImage, obtainImage} from './images.js'
 import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './record.js'
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
 import {rebuildImage, startApplication} from './start.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Shell script that marks each path as being restored, by creating the file `PATH.homelab-restore` next to it. After an
@@ -142,7 +142,7 @@ function prepare(
         yield* query(CREATE_PERMITS, ['sh', ...permits], host, programs)
         return ok()
       })
-    const start = (): ResultAsync<readonly string[], Failure> =>
+    const start = (): ResultAsync<readonly Prose[], Failure> =>
       safeTry(async function* () {
         const [link, target] = yield* query(LINK, ['sh', ...[...links].flat()], host, programs)
         if (link !== undefined) {
@@ -306,8 +306,8 @@ function obtainImages(
         images.set(image.id, substitute)
         substitutes.push(`the image ${substituteTag} is used instead of the backed-up version of ${image.name}`)
       } else if (image.isBuilt !== true) {
-        const tagCommand = shellLine(['docker', 'tag', 'IMAGE', substituteTag])
-        const hint = `Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
+        const tagCommand = runOn('host')`docker tag IMAGE ${substituteTag}`
+        const hint = prose`Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
         return err({...obtained.error, hint})
       }
     }

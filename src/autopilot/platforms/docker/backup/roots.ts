@@ -1,11 +1,11 @@
 import {posix} from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {shellLine, shellWord} from '../../../../domain/text/shell-words.js'
 import {isSystemPath} from '../compose/types.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import type {StorageLayout} from '../../../core/settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
+import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates
@@ -79,7 +79,7 @@ export interface Roots {
    * tells the next attempt that it may overwrite these paths.
    */
   readonly permits: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 /** Returns the paths in a backup that hold the application's own data: its folder, and the mounts that it can write to. */
@@ -151,7 +151,7 @@ export function chooseRoots(
   const warnings = kept.map((stored) =>
     isExcluded(stored)
       ? `${stored} is left as it is, because it is excluded from the backup`
-      : `${stored} is left as it is, because ${service} mounts it read-only. To restore it too: ${restoreCommand(service, stored)}`,
+      : prose`${stored} is left as it is, because ${service} mounts it read-only. To restore it too: ${restoreCommand(service, stored)}`,
   )
   for (const stored of chosen) {
     const target = targetOf(stored)
@@ -197,18 +197,18 @@ export function checkTarget(
   }
 
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
-  const allow = `mkdir -p ${shellWord(posix.dirname(path))} && touch ${shellWord(path + PERMIT)}`
+  const allow = runOn('host')`mkdir -p ${posix.dirname(path)} && touch ${path + PERMIT}`
   return fail('refused', `the restore would write to ${path}, a system path that ${service} does not currently use`, {
-    hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
+    hint: prose`If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
   })
 }
 
 function checkWriters(service: string, path: string, users: readonly Neighbor[]): Result<void, Failure> {
   const writers = users.filter(({isRunning, paths}) => isRunning && paths.some(({isReadOnly}) => !isReadOnly))
   if (writers.length === 0) return ok()
-  const stop = shellLine(['docker', 'stop', ...writers.map(({name}) => name)])
+  const stop = runOn('host')`docker stop ${writers.map(({name}) => name)}`
   return fail('refused', `cannot replace ${path}: other running containers write to it (${namesOf(writers)})`, {
-    hint: `To restore the path for those containers too, first run: ${stop}. To leave it unchanged, add the shared path to the exclude setting of ${service}`,
+    hint: prose`To restore the path for those containers too, first run: ${stop}. To leave it unchanged, add the shared path to the exclude setting of ${service}`,
   })
 }
 
@@ -231,6 +231,6 @@ function namesOf(containers: readonly Neighbor[]): string {
   return containers.map(({name}) => name).join(', ')
 }
 
-function restoreCommand(service: string, path: string): string {
-  return shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', '--path', path])
+function restoreCommand(service: string, path: string): Advice {
+  return homelab`autopilot restore ${service} --in-place --path ${path}`
 }

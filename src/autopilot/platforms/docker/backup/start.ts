@@ -11,6 +11,7 @@ import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
 import {findImage} from './images.js'
 import type {ApplicationRecord, RecordedContainer} from './record.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
@@ -41,11 +42,11 @@ interface RestoredApplication {
  * Creates and starts the containers of a restored application, waits until they work, and returns warnings. Fails with
  * `task-failed` if a container does not start or stay healthy. Also returns the failures of `Programs.run`.
  */
-export function startApplication(restoring: RestoredApplication, daemon: Docker): ResultAsync<string[], Failure> {
+export function startApplication(restoring: RestoredApplication, daemon: Docker): ResultAsync<Prose[], Failure> {
   const {isRecorded, record, service} = restoring
   const containers = isRecorded ? record.containers : []
   return safeTry(async function* () {
-    const warnings: string[] = []
+    const warnings: Prose[] = []
     const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
       if (containers.length === 0) return err(failed)
       warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
@@ -136,7 +137,7 @@ function composeUp(
   const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
   if (!hasContainers) return up()
   if (!hasInlineFiles) return up('--no-recreate')
-  const hint = 'Run docker compose up -d --force-recreate with the variables that the project was started with.'
+  const hint = prose`Run ${runOn('host')`docker compose up -d --force-recreate`} with the variables that the project was started with.`
   return checkRecreatable(project, daemon.programs)
     .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
     .andThen(() => up('--force-recreate'))
@@ -207,7 +208,7 @@ function waitUntilHealthy(
       const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
       if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
         return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
-          hint: 'To see why: docker logs CONTAINER. To restore an earlier backup, use --before',
+          hint: prose`To see why: ${runOn('host')`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
         })
       }
 

@@ -6,6 +6,7 @@ import {addressOf, type Program, type Programs, type RemoteHost} from '../../../
 import {parseConfig, type ComposeConfig} from './config.js'
 import type {ComposeInvocation} from './types.js'
 import {DEFAULT_FILES} from './invocations.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 /**
  * Shell script that prints:
@@ -113,6 +114,6 @@ export function projectNameOf(folderName: string): string {
 /** Always fails with `not-supported`, saying that a program is missing on a host and how to install it. */
 export function notInstalled(program: string, packages: string, host: RemoteHost | undefined): Result<never, Failure> {
   return fail('not-supported', `${program} is not installed on ${host?.destination ?? 'this machine'}`, {
-    hint: `Install it, e.g. apt install ${packages}`,
+    hint: prose`Install it, e.g. ${runOn('host')`apt install ${packages.split(' ')}`}`,
   })
 }

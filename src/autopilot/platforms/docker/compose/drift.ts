@@ -9,6 +9,7 @@ import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './
 import {containersOf, type ComposeProject} from './project.js'
 import {parseDockerJson} from '../containers.js'
 import {DEFAULT_FILES} from './invocations.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
 const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`
@@ -46,7 +47,7 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
 function refusal({invocation, name}: ComposeProject, change: string): Failure {
   const envFile = invocation.envFiles.at(-1) ?? posix.join(invocation.folder, '.env')
   return failure('conflict', `refusing to recreate the containers of ${name}: ${change}`, {
-    hint: `If the project was started with shell variables, add them to ${envFile}. If the change is intended, apply it once with docker compose up -d`,
+    hint: prose`If the project was started with shell variables, add them to ${envFile}. If the change is intended, apply it once with ${runOn('host')`docker compose up -d`}`,
   })
 }
 

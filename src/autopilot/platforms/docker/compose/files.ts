@@ -7,6 +7,7 @@ import {readVolumes, type Application} from '../application.js'
 import {parseComposeFile} from './config.js'
 import {isSystemPath, type ComposeInvocation, type ComposeService} from './types.js'
 import {DEFAULT_FILES} from './invocations.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
@@ -97,7 +98,7 @@ function volumePaths(
     const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
     if (missing.length > 0) {
       return fail('not-found', `volume ${missing.join(', ')} does not exist`, {
-        hint: 'If the Compose project is new, start it once with docker compose up -d. If it is not new, the data in the volume is gone',
+        hint: prose`If the Compose project is new, start it once with ${runOn('host')`docker compose up -d`}. If it is not new, the data in the volume is gone`,
       })
     }
 

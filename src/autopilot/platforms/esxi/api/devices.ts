@@ -1,5 +1,6 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 import type {Esxi} from './client.js'
 import {parsePath, type DatastorePath} from './datastores.js'
 import type {Ref, XmlNode} from './soap.js'
@@ -10,7 +11,7 @@ export interface VirtualDisk {
   /** The VMDK descriptor file that the VM currently writes to, at the top of the disk's snapshot chain. */
   readonly file: DatastorePath | undefined
   /** Why the disk cannot be backed up: it is excluded from snapshots, or its data is not in a file. */
-  readonly leftOut?: {readonly reason: string; readonly remedy: string}
+  readonly leftOut?: {readonly reason: string; readonly remedy: Prose}
 }
 
 export interface Hardware {

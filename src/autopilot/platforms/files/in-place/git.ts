@@ -4,7 +4,6 @@
  */
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {shellLine} from '../../../../domain/text/shell-words.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
@@ -12,6 +11,7 @@ import type {Backup} from '../../../core/state/catalog-records.js'
 import {queryScript, quote} from './host.js'
 import type {Context} from './steps.js'
 import {innermost, parentOf, rebase, upwardsFrom, type Tree} from './tree.js'
+import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 
 const IS_GIT = String.raw`is_git() {
   if [ -f "$1/HEAD" ] && [ -d "$1/refs" ]; then printf 'yes\0'; else printf 'no\0'; fi
@@ -33,9 +33,9 @@ export function occupiedGitDirectories(tree: Tree, extras: readonly ByteString[]
 }
 
 /** Explains why the missing files of a Git directory do not come back. */
-export function gitProblem(directory: string, service: string, backup: Backup): string {
+export function gitProblem(directory: string, service: string, backup: Backup): Prose {
   const reason = `the Git directory ${quotedPath(directory)} comes back only as a whole, and lacks files of the backup`
-  return `${reason}. That is normal after git gc. If it is damaged: ${wholeCommand(directory, service, backup)}`
+  return prose`${reason}. That is normal after git gc. If it is damaged: ${wholeCommand(directory, service, backup)}`
 }
 
 /**
@@ -57,11 +57,11 @@ export function checkOutsideGit(
     const directory = parents[answers.lastIndexOf('yes')]
     if (directory === undefined) return ok()
     return fail('refused', `the Git directory ${quotedPath(directory)} comes back only as a whole`, {
-      hint: `To get single files, add --to DIR. To restore all of it: ${wholeCommand(directory, service.name, backup)}`,
+      hint: prose`To get single files, add --to DIR. To restore all of it: ${wholeCommand(directory, service.name, backup)}`,
     })
   })
 }
 
-function wholeCommand(directory: string, service: string, {id}: Backup): string {
-  return shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', '--backup', id, '--path', directory])
+function wholeCommand(directory: string, service: string, {id}: Backup): Advice {
+  return homelab`autopilot restore ${service} --in-place --backup ${id} --path ${directory}`
 }

@@ -4,7 +4,6 @@ import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {counted} from '../../../../domain/text/lines.js'
-import {shellLine} from '../../../../domain/text/shell-words.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {commonTree} from '../../../backup/changes/paths.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
@@ -26,6 +25,7 @@ import {rootsOf, type Context} from './steps.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
 const IF_GONE = String.raw`if_gone() {
@@ -41,7 +41,7 @@ interface Gaps {
   readonly differing: number
   /** The databases that have missing files. */
   readonly databases: readonly ByteString[]
-  readonly problems: readonly string[]
+  readonly problems: readonly Prose[]
 }
 
 /**
@@ -239,9 +239,9 @@ function missingServers(
   return queryScript(site, 'check the databases', [IF_GONE, ...directories.map((path) => `if_gone ${quote(path)}`)])
 }
 
-function databaseProblem(path: string, service: string, {id}: Backup): string {
-  const command = shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', '--backup', id])
-  return `the database ${quotedPath(path)} has missing files, and comes back only as a whole. To return ${service} to this backup: ${command}`
+function databaseProblem(path: string, service: string, {id}: Backup): Prose {
+  const command = homelab`autopilot restore ${service} --in-place --backup ${id}`
+  return prose`the database ${quotedPath(path)} has missing files, and comes back only as a whole. To return ${service} to this backup: ${command}`
 }
 
 /** Counts files for each missing folder, and for each existing folder that directly lacks some. */

@@ -2,10 +2,10 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {defined} from '../../../../domain/defined.js'
 import {counted} from '../../../../domain/text/lines.js'
-import {shellLine} from '../../../../domain/text/shell-words.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
+import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 
 /** A folder on the service's host into which a restore has moved the files that it replaced. */
 interface Displaced {
@@ -22,7 +22,7 @@ export interface RestoreEffects {
   readonly isUnchanged?: boolean
   /** The databases that were loaded from dumps. */
   readonly databases: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 /**
@@ -44,20 +44,20 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Resul
 /** The JSON output for the side effects of an in-place restore. Empty fields are omitted. */
 export interface Report {
   readonly displaced?: readonly Displaced[]
-  readonly undoCommand?: string
+  readonly undoCommand?: Prose
   readonly databases?: readonly string[]
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
 }
 
 /** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
-export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: string[]} {
+export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: Prose[]} {
   const {canUndo, databases, displaced, warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
-  const lines = databases.map((database) => `loaded ${database}`)
+  const lines: Prose[] = databases.map((database) => `loaded ${database}`)
   for (const {files, folder} of displaced)
     lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
-  if (undo !== undefined) lines.push(`to undo the restore: ${undo}`)
+  if (undo !== undefined) lines.push(prose`to undo the restore: ${undo}`)
   return {
     ...(displaced.length > 0 && {displaced}),
     ...defined({undoCommand: undo}),
@@ -67,6 +67,6 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
   }
 }
 
-export function undoCommand(service: string): string {
-  return shellLine(['homelab', 'autopilot', 'restore', service, '--undo'])
+export function undoCommand(service: string): Advice {
+  return homelab`autopilot restore ${service} --undo`
 }

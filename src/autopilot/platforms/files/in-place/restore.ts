@@ -1,6 +1,7 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {warnOnFailure} from '../../../../domain/minor-failure.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
@@ -84,7 +85,7 @@ function restore(
     const attempt = {id, backup, part, paths: [...steps.roots.values()]}
     const description = metadata && (await describeService(context))
     const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
-    const warnings = [...skipped]
+    const warnings: Prose[] = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
     const checkClosed = (): ResultAsync<void, Failure> =>
@@ -119,7 +120,7 @@ function restore(
       })
 
     if (steps.stopsService) yield* checkRestore({placement, site})
-    const start = (): ResultAsync<readonly string[], Failure> =>
+    const start = (): ResultAsync<readonly Prose[], Failure> =>
       steps.start().andThrough(() => (steps.stopsService && databases ? databases.waitForServers() : okAsync()))
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
       whileStopped(name, {...steps, start}, replace, () => hasChanged),
@@ -140,8 +141,8 @@ function restore(
 }
 
 function errWithUndo(failed: RestoreFailure, canUndo: boolean, service: string): ResultAsync<never, Failure> {
-  const undo = `To put the previous files back: ${undoCommand(service)}`
-  const hint = failed.hint === undefined ? undo : `${failed.hint}\n${undo}`
+  const undo = prose`To put the previous files back: ${undoCommand(service)}`
+  const hint = failed.hint === undefined ? undo : prose`${failed.hint}\n${undo}`
   return errAsync(canUndo ? {...failed, hint} : failed)
 }
 

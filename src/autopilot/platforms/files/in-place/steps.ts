@@ -1,5 +1,6 @@
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {checkNotInUse} from '../../databases/in-use.js'
@@ -99,12 +100,12 @@ export function whileStopped<T>(
   steps: Steps,
   work: () => ResultAsync<T, Failure>,
   hasChanged: () => boolean,
-): ResultAsync<{readonly value: T; readonly warnings: readonly string[]}, Failure> {
+): ResultAsync<{readonly value: T; readonly warnings: readonly Prose[]}, Failure> {
   function explain(failed: Failure): RestoreFailure {
     if (hasChanged()) return {...failed, isPartial: true}
     if (!steps.stopsService) return failed
-    const stopped = `No file was changed, but ${service} is stopped. To start it: homelab autopilot start ${service}`
-    return {...failed, hint: failed.hint === undefined ? stopped : `${failed.hint}\n${stopped}`}
+    const stopped = prose`No file was changed, but ${service} is stopped. To start it: ${homelab`autopilot start ${service}`}`
+    return {...failed, hint: failed.hint === undefined ? stopped : prose`${failed.hint}\n${stopped}`}
   }
 
   return safeTry(async function* () {

@@ -1,17 +1,17 @@
 import {ok, safeTry} from 'neverthrow'
-import {shellLine} from '../../../../domain/text/shell-words.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import type {RestoreRequest} from '../../../core/drivers/restorer.js'
 import {findVersions, versionIn, type Version} from '../versions.js'
 import type {Context} from './steps.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Returns advice for a restore of one path that changed nothing: the newest backup in which the path differs, with the
  * command. Returns no lines if the search fails, because the restore itself has succeeded.
  */
-export function otherVersionLines({autopilot, service}: Context, request: RestoreRequest): Promise<string[]> {
+export function otherVersionLines({autopilot, service}: Context, request: RestoreRequest): Promise<Prose[]> {
   const {backup, inPlace, missing, part} = request
   const [path = '/', ...others] = missing ?? [part?.path]
   if (path === '/' || others.length > 0) return Promise.resolve([])
@@ -25,11 +25,11 @@ export function otherVersionLines({autopilot, service}: Context, request: Restor
     if (other === undefined) return ok([...warnings, `found no other version of ${quotedPath(path)}`])
     const {id, time} = other.backup
     const details = `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC, ${formatSize(other.sizeBytes)}`
-    const command = ['homelab', 'autopilot', 'restore', service.name, '--in-place', '--backup', id, '--path', path]
+    const command = homelab`autopilot restore ${service.name} --in-place --backup ${id} --path ${path}`
     return ok([
       ...warnings,
       `the newest backup with another version is ${shortBackupId(id)} (${details})`,
-      `to restore that version: ${shellLine(command)}`,
+      prose`to restore that version: ${command}`,
     ])
   }).unwrapOr([])
 }

@@ -6,7 +6,6 @@ import {CLUSTER} from '../../../../domain/resource/firewall/format.js'
 import {isSwitchedOn} from '../../../../domain/resource/firewall/steps.js'
 import {keyOf, type Desired} from '../../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch} from '../../../../domain/resource/settings.js'
-import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import type {ApplyOptions} from '../../../../services/operation/plan.js'
 import {ApplyService, differs} from '../../../../services/resource/apply.js'
@@ -17,6 +16,7 @@ import {kindOf, STAGES} from '../../../../services/resource/stages.js'
 import {firewallStaysOff} from './firewall.js'
 import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 /**
  * The kinds of resources that a recovery may modify if they already exist in the new cluster. For example, it may add
@@ -222,6 +222,6 @@ const valuesOf = ({differences = []}: ResourceReport): string =>
   differences.map(({after, key}) => `${key}: ${JSON.stringify(after)}`).join(', ')
 
 function disabledStorage({id}: Desired, reason: string): Omit<Note, 'subject'> {
-  const hint = `When the storage is available, run on the node: pvesm set ${shellWord(id)} --disable 0`
+  const hint = prose`When the storage is available, run on the node: ${runOn('node')`pvesm set ${id} --disable 0`}`
   return {message: `the storage is disabled: ${reason}`, hint}
 }

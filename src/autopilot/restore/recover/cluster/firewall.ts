@@ -10,6 +10,7 @@ import {
 import {isSwitchedOn} from '../../../../domain/resource/firewall/steps.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {isLoopback, parseIp} from '../../../../domain/text/ip-address.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {managementOf, networksOf, overlaps} from './network.js'
 import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {Translation} from './settings.js'
@@ -68,7 +69,7 @@ export function firewallStaysOff(reason: string): Note {
   return {
     subject: 'firewall cluster',
     message: `the firewall stays off because ${reason}. Guest firewalls are inactive too`,
-    hint: 'Review the rules, then run: homelab proxmox firewall options set --enabled',
+    hint: prose`Review the rules, then run: ${homelab`proxmox firewall options set --enabled`}`,
     kind: 'failure',
   }
 }

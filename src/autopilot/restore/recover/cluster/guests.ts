@@ -23,6 +23,7 @@ import {settingsOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
 import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 interface GuestContext {
   readonly reader: ClusterReader
@@ -177,7 +178,8 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
 
 async function checkLines(guest: SavedGuest, subject: string, host: Host) {
   const values = valuesOf(guest)
-  const set = `${guest.type === 'qemu' ? 'qm' : 'pct'} set ${guest.vmid}`
+  const onNode = runOn('node', host.node.name)
+  const program = guest.type === 'qemu' ? 'qm' : 'pct'
   const manual: Note[] = []
   const without: string[] = []
   for (const [key, value] of Object.entries(values)) {
@@ -189,7 +191,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     }
 
     without.push(key)
-    const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
+    const hint = prose`When the device or path is available, run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --${key} ${value}`}`
     // An installation image in a CD drive is rarely needed again.
     const kind = value.includes('media=cdrom') ? 'warning' : 'failure'
     manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint, kind})
@@ -197,7 +199,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
   if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0') {
     without.push('onboot')
-    const hint = `After you have checked the guest, run on ${host.node.name}: ${set} --onboot 1`
+    const hint = prose`After you have checked the guest, run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --onboot 1`}`
     manual.push({subject, message: 'the guest is restored without onboot, so that it stays stopped', hint})
   }
 
@@ -216,7 +218,11 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
   const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)
   if (guest.type === 'qemu' && cpus > host.node.cpus) {
     const message = `the VM cannot start: it has ${cpus} CPUs, but ${host.node.name} has only ${host.node.cpus}`
-    manual.push({subject, message, hint: `Run on ${host.node.name}: ${set} --sockets 1 --cores ${host.node.cpus}`})
+    manual.push({
+      subject,
+      message,
+      hint: prose`Run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --sockets 1 --cores ${host.node.cpus}`}`,
+    })
   }
 
   return {manual, without}

@@ -2,6 +2,7 @@ import {impliedByName, interfaceName, PORT_KEYS} from '../../../../domain/resour
 import {nodeOf} from '../../../../domain/resource/network/interface-rules.js'
 import {applyPatch, splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {contains, parseCidr} from '../../../../domain/text/ip-address.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {CHOSEN, type NodeMap} from './mapping.js'
 import {ofKind, textOf, type SavedResource} from './saved.js'
 import type {TargetCluster, TargetNode} from './target.js'
@@ -268,7 +269,7 @@ export class NetworkPlan {
   }
 
   private note(node: TargetNode, name: string, message: string, kind?: Note['kind']): void {
-    const hint = `Review the network: homelab proxmox network list --node ${node.name}`
+    const hint = prose`Review the network: ${homelab`proxmox network list --node ${node.name}`}`
     this.manual.push({subject: `interface ${node.name}/${name}`, message, hint, ...(kind && {kind})})
   }
 }

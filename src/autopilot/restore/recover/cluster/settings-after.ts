@@ -1,9 +1,9 @@
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
-import {shellWord} from '../../../../domain/text/shell-words.js'
 import {isGuest} from '../../../../services/resource/kinds/checks.js'
 import {patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import {Selection, type Translation} from './settings.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
   'metric-server',
@@ -94,7 +94,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   const prunes =
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
   if (prunes === true) {
-    const hint = `To turn pruning back on when all guests work, run on a node: pvesh set /cluster/backup/${shellWord(job.id)} --delete remove`
+    const hint = prose`To turn pruning back on when all guests work, run on a node: ${runOn('node')`pvesh set /cluster/backup/${job.id} --delete remove`}`
     selection.note(job, `the job is restored with pruning off, to keep the surviving backups on ${storage}`, hint)
   }
 

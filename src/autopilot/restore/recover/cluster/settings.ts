@@ -1,7 +1,6 @@
 import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList} from '../../../../domain/resource/settings.js'
 import {formatPropertyString, parsePropertyString} from '../../../../domain/text/property-string.js'
-import {shellWord} from '../../../../domain/text/shell-words.js'
 import {titleOf} from '../../../../services/resource/report.js'
 import {distinct, type NodeMap} from './mapping.js'
 import {networksOf, overlaps, type NetworkPlan} from './network.js'
@@ -9,6 +8,7 @@ import {ofKind, patched, textOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * The data needed to translate settings from the lost cluster to the new one, including the mapping of node, storage
@@ -51,7 +51,7 @@ export class Selection {
     this.manual.push({subject: titleOf(resource), message: `this resource is not restored: ${reason}`, kind})
   }
 
-  note(resource: SavedResource, message: string, hint?: string): void {
+  note(resource: SavedResource, message: string, hint?: Prose): void {
     this.manual.push({subject: titleOf(resource), message, ...(hint !== undefined && {hint})})
   }
 
@@ -129,11 +129,11 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   if (kind === 'token')
     selection.note(resource, 'the API token has a new secret', 'Give the new secret to the programs that use the token')
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
-    const command = id.endsWith('@pve') ? `pveum passwd ${shellWord(id)}` : `adduser ${shellWord(id.slice(0, -4))}`
+    const command = id.endsWith('@pve') ? runOn('node')`pveum passwd ${id}` : runOn('node')`adduser ${id.slice(0, -4)}`
     selection.note(
       resource,
       'the user needs a new password, because passwords and two-factor authentication are not restored',
-      `Run on the node: ${command}`,
+      prose`Run on the node: ${command}`,
     )
   }
 }

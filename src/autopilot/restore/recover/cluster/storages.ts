@@ -1,12 +1,12 @@
 import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
-import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {StorageState} from '../../../../repositories/storage/node-storages.js'
 import {CHOSEN, distinct, type NodeMap} from './mapping.js'
 import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetCluster, TargetNode} from './target.js'
 import type {NameMapping, Note} from './types.js'
 import {allowsContent} from '../../../../domain/storage/content.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 
 export interface StoragePlan {
   /**
@@ -90,18 +90,18 @@ export async function planStorages(
     }
 
     resources.push(patched(storage, {disable: '1'}))
-    const enable = `pvesm set ${shellWord(old.id)} --disable 0`
+    const enable = runOn('node')`pvesm set ${old.id} --disable 0`
     manual.push(
       needsPassword
         ? {
             subject,
             message: 'the storage is disabled until you enter its password',
-            hint: `Run on the node: ${enable} --password`,
+            hint: prose`Run on the node: ${runOn('node')`pvesm set ${old.id} --disable 0 --password`}`,
           }
         : {
             subject,
             message: `the storage is disabled because ${path} does not exist`,
-            hint: `Mount the disk, then run: ${enable}`,
+            hint: prose`Mount the disk, then run: ${enable}`,
             kind: 'failure',
           },
     )

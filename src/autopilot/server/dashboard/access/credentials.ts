@@ -6,6 +6,7 @@ import {ok, Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {hashOf, SCOPES, type Credentials, type Scope, type Token} from './scopes.js'
 
 const SECRET = /^[\w-]{43}$/
@@ -113,7 +114,7 @@ export class CredentialFiles implements Credentials {
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
     if (BUILT_IN.has(name) || this.#created().some((token) => token.name === name)) {
       return fail('conflict', `token "${name}" already exists`, {
-        hint: `Choose another name, or run: homelab autopilot token revoke ${name}`,
+        hint: prose`Choose another name, or run: ${homelab`autopilot token revoke ${name}`}`,
         isDefinite: !BUILT_IN.has(name),
       })
     }
@@ -130,7 +131,9 @@ export class CredentialFiles implements Credentials {
   revoke(name: string): Result<TokenRow, Failure> {
     const row = this.list().find((token) => token.name === name)
     if (row === undefined)
-      return fail('not-found', `token "${name}" not found`, {hint: 'To list the tokens: homelab autopilot token list'})
+      return fail('not-found', `token "${name}" not found`, {
+        hint: prose`To list the tokens: ${homelab`autopilot token list`}`,
+      })
     if (row.scope !== 'push' && row.file === undefined) {
       fs.rmSync(this.#path(`${CREATED}/${name}`))
       return ok(row)

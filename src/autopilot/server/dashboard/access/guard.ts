@@ -5,6 +5,7 @@ import type {Context, MiddlewareHandler} from 'hono'
 import {matchedRoutes} from 'hono/route'
 
 import {failure, type Failure} from '../../../../domain/failure.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {isPage, refuse} from '../refuse.js'
 import {formOf} from '../request.js'
 import type {Access} from '../site.js'
@@ -126,7 +127,7 @@ function askForToken(c: Context, failedAttempt: LoginAttempt | undefined): Respo
   }
 
   c.header('WWW-Authenticate', 'Bearer')
-  const hint = 'Send the header "Authorization: Bearer TOKEN". To get a token: homelab autopilot token create'
+  const hint = prose`Send the header "Authorization: Bearer TOKEN". To get a token: ${homelab`autopilot token create`}`
   return refuse(c, failure('authentication', hasBearer ? 'wrong token' : 'no token', {hint}))
 }
 
@@ -141,7 +142,7 @@ function scopeRefusal(c: Context, token: Token): Failure | undefined {
       return failure('permission', 'this request cannot be made with a token, regardless of its scope')
     if (hasScope(token, scope)) continue
     return failure('permission', `this request needs the scope "${scope}", but the token has "${token.scope}"`, {
-      hint: `To create a token with that scope: homelab autopilot token create NAME --scope ${scope}`,
+      hint: prose`To create a token with that scope: ${homelab`autopilot token create NAME --scope ${scope}`}`,
     })
   }
 
@@ -175,6 +176,6 @@ function isWildcard(address: string | undefined): boolean {
 
 function unknownHost(name: string): Failure {
   return failure('permission', `unknown host name "${name}"`, {
-    hint: `If the host name belongs to this server, allow it: homelab autopilot serve --host ${name}`,
+    hint: prose`If the host name belongs to this server, allow it: ${homelab`autopilot serve --host ${name}`}`,
   })
 }

@@ -10,7 +10,7 @@ const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
  * would hide that the client sent its token unencrypted, and would send a proxy into a loop.
  */
 const NO_REDIRECT = /\r\n(?:Authorization|Forwarded|X-Forwarded-\w+):/i
-const USE_TLS = 'this port uses TLS: use https://, or start homelab autopilot with --no-tls behind a reverse proxy\n'
+const USE_TLS = 'this port uses TLS: use https://, or start the autopilot with --no-tls behind a reverse proxy\n'
 
 /**
  * Answers a plain HTTP request on the HTTPS port. Browsers are redirected to HTTPS. Health pings from cron jobs are

@@ -1,4 +1,5 @@
 import {Charts} from './charts.js'
+import {enableCopying} from './copy.js'
 import {patch} from './patch.js'
 import {followChoices} from './plan.js'
 
@@ -62,6 +63,8 @@ function keepFresh(): void {
   refreshLater()
   void charts.show()
 }
+
+enableCopying()
 
 // Never refresh an action's confirmation page automatically, because the preview must not change while the user is
 // reading it. Do not refresh the file browser either, because that would move rows under the user's selection.

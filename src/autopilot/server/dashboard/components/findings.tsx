@@ -6,8 +6,9 @@ import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
 import {selectionFields} from '../selection.js'
 import {canAct} from './form.js'
-import {Ago, State, TextWithCommands, type Tone} from './indicators.js'
+import {Ago, State, type Tone} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
+import {Text} from './advice.js'
 
 const MAX_EXPANDED = 3
 
@@ -133,7 +134,7 @@ export function FindingItem(props: FindingItemProps) {
       )}
       {steps.map((step) => (
         <p class="detail">
-          <TextWithCommands text={step} />
+          <Text text={step} />
         </p>
       ))}
       <p class="actions">
@@ -177,7 +178,9 @@ export function BackupGaps({service: {leftOut = [], warnings = []}}: {readonly s
     <ul class="gaps" aria-label="Backup warnings and data that is not backed up">
       {lines.map((line) => (
         <li>
-          <State tone="warn">{line}</State>
+          <State tone="warn">
+            <Text text={line} />
+          </State>
         </li>
       ))}
     </ul>

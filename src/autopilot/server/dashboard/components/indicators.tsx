@@ -118,12 +118,6 @@ export function NextJobs({clock, jobs}: {readonly jobs: readonly ScheduledJob[];
   return jobs.length === 0 ? <></> : <>Next: {jobs.map(({at, name}) => `${name} ${clock.at(at)}`).join(' · ')}</>
 }
 
-/** Shows a message, and formats the `homelab` command at the end of each line as code. */
-export function TextWithCommands({text}: {readonly text: string}) {
-  const pieces = text.split(/(?<=^|: )(homelab [a-z].*)/m)
-  return <>{pieces.map((piece, index) => (index % 2 === 0 ? piece : <code>{piece}</code>))}</>
-}
-
 export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
 /** Formats a fraction as a percentage: 0.99987 becomes `99.98%`. Rounds down, so that `100%` uptime means no failures at all. */

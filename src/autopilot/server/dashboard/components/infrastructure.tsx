@@ -4,7 +4,8 @@ import {formatSize} from '../../../../domain/text/size.js'
 import type {GrowingStorage} from '../../../monitoring/cluster-health.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
-import {Meter, Pending, percent, State, TextWithCommands, toneOfHealth, type Tone} from './indicators.js'
+import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './indicators.js'
+import {Text} from './advice.js'
 
 const ALMOST_FULL = 0.9
 const SOON_DAYS = 7
@@ -55,7 +56,7 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
             <State tone={toneOfHealth(state)}>{state === 'warning' ? name : `${name} ${state}`}</State>
             {reason !== undefined && (
               <p class="detail">
-                <TextWithCommands text={reason} />
+                <Text text={reason} />
               </p>
             )}
           </li>

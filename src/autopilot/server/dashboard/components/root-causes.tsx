@@ -1,7 +1,8 @@
 import type {PageClock} from '../data/page-clock.js'
 import type {RootCause} from '../data/root-causes.js'
-import {State, TextWithCommands} from './indicators.js'
+import {State} from './indicators.js'
 import {ServiceLinks} from './links.js'
+import {Text} from './advice.js'
 
 export function RootCauses({causes, clock}: {readonly causes: readonly RootCause[]; readonly clock: PageClock}) {
   if (causes.length === 0) return <></>
@@ -10,11 +11,11 @@ export function RootCauses({causes, clock}: {readonly causes: readonly RootCause
       {causes.map(({affected, detail, isDown, since, title}) => (
         <li class={isDown ? 'bad' : 'warn'}>
           <State tone={isDown ? 'bad' : 'warn'}>
-            <TextWithCommands text={title} />
+            <Text text={title} />
           </State>
           {detail !== undefined && (
             <p class="detail">
-              <TextWithCommands text={detail} />
+              <Text text={detail} />
               {since !== undefined && ` · since ${clock.dateAndAge(Date.parse(since))}`}
             </p>
           )}

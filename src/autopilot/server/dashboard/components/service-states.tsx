@@ -2,7 +2,9 @@ import {backupVerdict, copyVerdict, type CopyStatus} from '../../../backup/catal
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
-import {Ago, State, TextWithCommands, toneOfHealth, type Tone} from './indicators.js'
+import {Ago, State, toneOfHealth, type Tone} from './indicators.js'
+import {Text} from './advice.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 
 interface StateProps {
   readonly service: ServiceView
@@ -94,18 +96,18 @@ export function RestoreTestState({clock, service}: StateProps) {
  * Returns the current problem of a service and its last failed run. Omits messages that the page already shows in its
  * list of backup problems.
  */
-export function problemLines({cause, failure, findings = [], problem}: ServiceRow, clock: PageClock): string[] {
+export function problemLines({cause, failure, findings = [], problem}: ServiceRow, clock: PageClock): Prose[] {
   const failed = failure && `last ${failure.kind} failed ${clock.at(Date.parse(failure.at))}: ${failure.message}`
   const lines = [cause && `unreachable because of ${cause}`, problem === failure?.message ? undefined : problem, failed]
   return lines.filter((line) => line !== undefined).filter((line) => !findings.some(({message}) => message === line))
 }
 
-export function ProblemLines({lines}: {readonly lines: readonly string[]}) {
+export function ProblemLines({lines}: {readonly lines: readonly Prose[]}) {
   return (
     <>
       {lines.map((line) => (
         <p class="detail">
-          <TextWithCommands text={line} />
+          <Text text={line} />
         </p>
       ))}
     </>

@@ -5,8 +5,10 @@ import type {Scenario} from '../../../restore/survival/survival.js'
 import {THIS_MACHINE, HOME} from '../../../core/settings/location.js'
 import {PRIMARY} from '../../../core/settings/target.js'
 import type {PageClock} from '../data/page-clock.js'
-import {State, TextWithCommands, type Tone} from './indicators.js'
+import {State, type Tone} from './indicators.js'
 import {ServiceLinks} from './links.js'
+import {Text} from './advice.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 
 const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site'})
 
@@ -64,27 +66,27 @@ const isAffected = (survivor: Survivor): boolean =>
 
 function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; readonly clock: PageClock}) {
   const affected = survivors.filter((survivor) => isAffected(survivor))
-  const groups = new Map<string, Survivor[]>()
+  const groups = new Map<string, {text: Prose; members: Survivor[]}>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
     const {place, problem = 'no backup would survive this disaster', state} = survivor
     const text =
       state === 'ok' && !losesBackups(survivor)
         ? `restore from ${place === PRIMARY ? 'the primary destination' : place}`
         : problem
-    groups.set(text, [...(groups.get(text) ?? []), survivor])
+    groups.set(String(text), {text, members: [...(groups.get(String(text))?.members ?? []), survivor]})
   }
 
   const [tone, summary] = summaryOf(affected)
   return (
     <>
       <State tone={tone}>{summary}</State>
-      {[...groups].map(([text, members]) => {
+      {[...groups.values()].map(({members, text}) => {
         const times = members.flatMap(({createdAt, state}) =>
           state === 'ok' && createdAt !== undefined ? Date.parse(createdAt) : [],
         )
         return (
           <p class="detail">
-            <ServiceLinks names={members.map(({service}) => service)} />: <TextWithCommands text={text} />
+            <ServiceLinks names={members.map(({service}) => service)} />: <Text text={text} />
             {times.length > 0 && ` (backed up ${clock.ago(Math.min(...times))})`}
           </p>
         )

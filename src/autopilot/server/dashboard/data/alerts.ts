@@ -14,11 +14,12 @@ import {
   type Notification,
   type Severity,
 } from '../../../core/settings/notification.js'
-import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {CLUSTER_EXPORT} from '../../../core/settings/target.js'
 import type {StoredFinding} from '../../../core/state/catalog-records.js'
 import type {StoredNotification, Subject} from '../../../core/state/messages.js'
 import type {OpenFinding} from '../components/findings.js'
+import {joinProse, type Prose} from '../../../../domain/text/advice.js'
+import {splitProse} from '../../../core/prose-lines.js'
 
 /** The start of the key under which the outbox records the alert of a finding. */
 const FINDING_KEY = 'backup #'
@@ -28,7 +29,7 @@ const MINUTE_MS = 60_000
 /** One entry of the alerts page. It stands for all alerts with the same cause. */
 export interface AlertCard {
   readonly title: string
-  readonly text: string
+  readonly text: Prose
   readonly severity: Severity
   /** The configured service that the alert is about, if it is about only one. */
   readonly service: string | undefined
@@ -54,6 +55,8 @@ export interface Alerts {
 interface OpenAlert extends Notification {
   /** The keys of the problems that would explain this one, if they are open. */
   readonly causedBy: readonly string[]
+  /** The lines of `text` that may have commands. */
+  readonly advice: readonly Prose[]
 }
 
 /**
@@ -110,7 +113,8 @@ function isRemovedService({settings}: Autopilot, name: string): boolean {
 function problemAlert({key, name, turns}: Subject): OpenAlert {
   const current = turns.slice(turns.findLastIndex(({event}) => kindOfEvent(event).isEnd) + 1)
   const [first, latest] = [current[0]!, current.at(-1)!]
-  const {causes = [], event, nextStep, text, title} = latest
+  const {causes = [], event, nextStep: step, text, title} = latest
+  const nextStep = step?.toString()
   const impacts = current.flatMap(({effect}) => effect ?? [])
   return {
     id: key,
@@ -120,6 +124,7 @@ function problemAlert({key, name, turns}: Subject): OpenAlert {
     text: [...new Set([text, ...impacts, nextStep])].filter(Boolean).join('\n'),
     createdAt: first.since ?? first.at,
     causedBy: causes,
+    advice: [step ?? ''],
     // Two health checks can fail with the same text for different reasons.
     ...defined({nextStep, title, cause: key.startsWith('health ') ? undefined : text}),
   }
@@ -127,6 +132,7 @@ function problemAlert({key, name, turns}: Subject): OpenAlert {
 
 function alertOfFinding(autopilot: Autopilot, finding: StoredFinding): OpenAlert {
   const {body, event, name, nextStep, outage = [], severity, title} = findingAlert(autopilot, finding)
+  const text = joinProse([body, nextStep], '\n')
   const outages = [outage].flat().map((down) => `health ${down}`)
   const causes = [finding.code === 'backup-too-old' ? `backup ${name}` : [], outages]
   return {
@@ -134,10 +140,11 @@ function alertOfFinding(autopilot: Autopilot, finding: StoredFinding): OpenAlert
     event,
     severity: severity ?? kindOfEvent(event).severity,
     service: name,
-    text: `${body}\n${nextStep}`,
+    text: String(text),
+    advice: splitProse(text, '\n'),
     createdAt: finding.openedAt,
     causedBy: causes.flat(),
-    ...defined({nextStep, title}),
+    ...defined({nextStep: String(nextStep), title}),
   }
 }
 
@@ -157,7 +164,7 @@ function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCar
       return waiting ?? sent ?? []
     })
     return {
-      ...cardOf(autopilot, group, deliveries),
+      ...cardOf(autopilot, group, deliveries, group[0]!.advice),
       severity: highestSeverity([...group, ...effects].map(({severity}) => severity)),
       effects: effects.map((effect) => titleOf([effect])),
     }
@@ -193,18 +200,20 @@ function pastCards(autopilot: Autopilot, messages: readonly StoredNotification[]
 }
 
 function cardOf(
-  {installation, settings}: Autopilot,
+  {settings}: Autopilot,
   group: readonly Notification[],
   messages: readonly StoredNotification[],
+  advice: readonly Prose[] = [],
 ): AlertCard {
   const {severity, text, title} = messageOf('', group)
+  const lines = text.split('\n').map((line) => advice.find((known) => String(known) === line) ?? line)
   const names = new Set(group.map(({service}) => serviceOf(service)))
   const deliveries = messages.map(
     ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,
   )
   return {
     title,
-    text: withConfigFile(text, installation.customFile),
+    text: joinProse(lines, '\n'),
     severity,
     service: names.size === 1 ? settings.services.find(({name}) => names.has(name))?.name : undefined,
     time: Math.min(...group.map(({createdAt}) => createdAt)),

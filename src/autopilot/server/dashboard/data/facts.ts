@@ -151,7 +151,7 @@ export class Facts {
 
   /** Returns the health of nodes, storages, connections and notification channels. */
   infrastructure(): HealthRow[] {
-    const {state} = this.autopilot
+    const {fileProblem, settings, state} = this.autopilot
     const others = [...this.health().values()].filter((item) => !isOfService(item))
     // Health checks do not cover broken notification channels or problems found by `homelab doctor`. Get those from the
     // open alerts.
@@ -166,7 +166,12 @@ export class Facts {
       since: openedAt,
       problem: message,
     }))
-    return [...problems, ...audited, ...healthRows(others, this.uptime())]
+    // A health record holds plain text, but the problem of the config file suggests a command.
+    const file = monitored('file', settings.file).name
+    const checked = healthRows(others, this.uptime()).map((row) =>
+      fileProblem && row.name === file ? {...row, problem: fileProblem} : row,
+    )
+    return [...problems, ...audited, ...checked]
   }
 
   /** Returns the status, backups, runs and health history of a service. Fails with `not-found` if there is no such service. */
@@ -306,7 +311,14 @@ export class Facts {
     const file = monitored('file', settings.file)
     const recorded = current.get(file.name)
     const since = recorded?.problem === undefined ? now : recorded.since
-    return current.set(file.name, {...file, state: 'down', problem: fileProblem, since, checkedAt: now, count: 0})
+    return current.set(file.name, {
+      ...file,
+      state: 'down',
+      problem: String(fileProblem),
+      since,
+      checkedAt: now,
+      count: 0,
+    })
   }
 
   /** Returns the uptime of each monitored item in the last 30 days, as a fraction from 0 to 1. */

@@ -3,11 +3,12 @@ import {groupBy} from '../../../../domain/group-by.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
 import {monitored} from '../../../core/settings/monitored.js'
 import type {ServiceRow} from './facts.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
 
 /** An outage, or a problem that several services share. */
 export interface RootCause {
-  readonly title: string
-  readonly detail?: string | undefined
+  readonly title: Prose
+  readonly detail?: Prose | undefined
   /** When the outage began, as an ISO 8601 time. */
   readonly since?: string | undefined
   /** True if health checks have confirmed that a service, node, storage or connection is down. */
@@ -118,15 +119,16 @@ function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<str
 }
 
 function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
-  return [...groupBy(services, problemOf)].flatMap(([problem, rows]) => {
+  return [...groupBy(services, (row) => problemOf(row)?.toString()).values()].flatMap((rows) => {
+    const problem = problemOf(rows[0]!)
     if (problem === undefined || rows.length === 1) return []
     const affected = rows.map(({name}) => name)
     const isDown = rows.some(({health}) => health === 'down')
-    return {title: `${rows.length} services: ${problem}`, isDown, affected, explained: affected}
+    return {title: prose`${rows.length} services: ${problem}`, isDown, affected, explained: affected}
   })
 }
 
-function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): string | undefined {
+function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): Prose | undefined {
   if (cause !== undefined) return `unreachable because of ${cause}`
   // Skip a problem that the page already shows in its list of backup problems, where it comes with a suggested fix.
   if (findings.some(({message}) => message === problem)) return undefined

@@ -4,7 +4,6 @@ import {heldBackups} from '../../../backup/lookup.js'
 import {livingGuest, type KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
-import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
 import {lostPaths} from '../selection.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
@@ -63,7 +62,7 @@ export function serviceViews<Row extends ServiceRow>(
   rows: readonly Row[],
   cluster: ClusterSnapshot,
 ): ServiceView<Row>[] {
-  const {catalog, installation, settings, state} = autopilot
+  const {catalog, settings, state} = autopilot
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests()
   const mutes = state.messages.mutes()
@@ -79,10 +78,6 @@ export function serviceViews<Row extends ServiceRow>(
     return {
       ...row,
       type: typeLabel(service),
-      findings: row.findings?.map((finding) => ({
-        ...finding,
-        nextSteps: finding.nextSteps.map((step) => withConfigFile(step, installation.customFile)),
-      })),
       node,
       paths: service.paths,
       // The result of the last update check stays recorded after updates are turned off.

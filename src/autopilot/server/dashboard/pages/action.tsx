@@ -4,6 +4,7 @@ import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
+import {Text} from '../components/advice.js'
 
 interface ActionProps {
   readonly service: string
@@ -96,14 +97,18 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
 function Plan({command, text, warnings = []}: ActionPlan) {
   return (
     <div aria-live="polite">
-      <pre class="plan">{text}</pre>
+      <pre class="plan">
+        <Text text={text} />
+      </pre>
       {warnings.map((warning) => (
         <p>
-          <State tone="warn">{warning}</State>
+          <State tone="warn">
+            <Text text={warning} />
+          </State>
         </p>
       ))}
       <p class="quiet">
-        Equivalent command: <code>{command}</code>
+        Equivalent command: <Text text={command} isCopyOnly />
       </p>
     </div>
   )

@@ -1,10 +1,12 @@
 import {nameList, NO_CHANNEL} from '../../../core/settings/notification.js'
 import {FindingItem, toneOfFinding} from '../components/findings.js'
-import {Ago, capitalized, State, TextWithCommands, type Tone} from '../components/indicators.js'
+import {Ago, capitalized, State, type Tone} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {servicePath} from '../components/links.js'
 import type {AlertCard, Alerts} from '../data/alerts.js'
 import type {PageClock} from '../data/page-clock.js'
+import {homelab, mapText, prose} from '../../../../domain/text/advice.js'
+import {Text} from '../components/advice.js'
 
 interface AlertsProps extends Alerts {
   /** Names of the notification channels. */
@@ -27,7 +29,7 @@ export function AlertsPage({announcements, channels, clock, findings, open, reso
       <h1>Alerts</h1>
       {channels.length === 0 && (
         <p class="detail">
-          <TextWithCommands text={capitalized(NO_CHANNEL)} />
+          <Text text={mapText(NO_CHANNEL, capitalized)} />
         </p>
       )}
       <section>
@@ -39,8 +41,8 @@ export function AlertsPage({announcements, channels, clock, findings, open, reso
         ) : (
           <p class="quiet">
             No open alerts.
-            {channels.length > 0 && (
-              <TextWithCommands text={` To send a test alert: homelab autopilot notify ${channels[0]}`} />
+            {channels[0] !== undefined && (
+              <Text text={prose` To send a test alert: ${homelab`autopilot notify ${channels[0]}`}`} />
             )}
           </p>
         )}
@@ -62,7 +64,7 @@ function OpenAlert({alert, clock}: {readonly alert: AlertCard; readonly clock: P
     <li class={tone}>
       <Title alert={alert} tone={tone} />
       <p class="detail lines">
-        <TextWithCommands text={text} />
+        <Text text={text} />
       </p>
       {effects.length > 0 && <p class="detail">Resulting alerts: {nameList(effects)}</p>}
       <p class="actions">
@@ -92,7 +94,7 @@ function PastAlerts({alerts, clock, title, tone}: PastAlertsProps) {
           <li>
             <Title alert={alert} tone={tone} />
             <p class="quiet lines">
-              <TextWithCommands text={alert.text} />
+              <Text text={alert.text} />
             </p>
             <small>
               {clock.dateAndAge(alert.time)} · {alert.deliveries.join(', ')}

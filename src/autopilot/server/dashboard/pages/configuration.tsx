@@ -1,8 +1,10 @@
 import {Page} from '../components/layout.js'
+import type {Prose} from '../../../../domain/text/advice.js'
+import {Text} from '../components/advice.js'
 
 interface ConfigurationProps {
   readonly file: string
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
   /** The settings as YAML, with the same keys as in the config file. */
   readonly text: string
 }
@@ -15,7 +17,9 @@ export function ConfigurationPage({file, text, warnings}: ConfigurationProps) {
         The settings that the daemon uses: <code>{file}</code> with all defaults filled in. Secrets are hidden.
       </p>
       {warnings.map((warning) => (
-        <p class="detail">{warning}</p>
+        <p class="detail">
+          <Text text={warning} />
+        </p>
       ))}
       <pre tabindex={0} aria-label="Configuration">
         {text.split(/^(?=\S)/m).map((section, index) => {

@@ -1,6 +1,7 @@
 import type {Failure} from '../../../../domain/failure.js'
-import {capitalized, TextWithCommands} from '../components/indicators.js'
+import {capitalized} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
+import {Text} from '../components/advice.js'
 
 export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure}) {
   return (
@@ -8,7 +9,7 @@ export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure})
       <h1 data-problem>{capitalized(message)}</h1>
       {hint !== undefined && (
         <p data-problem>
-          <TextWithCommands text={hint} />
+          <Text text={hint} />
         </p>
       )}
       <p>

@@ -1,7 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
-import {shellWord} from '../../../../domain/text/shell-words.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
@@ -12,6 +11,8 @@ import {Page} from '../components/layout.js'
 import {actionUrl, filesUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {pathField, selectionFields} from '../selection.js'
+import {homelab} from '../../../../domain/text/advice.js'
+import {Text} from '../components/advice.js'
 
 interface FilesProps {
   readonly service: string
@@ -82,7 +83,14 @@ export function FilesPage({choice, clock, deleted, folder: {entries, path: folde
           <a href={link(`/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
         ))}
       </nav>
-      {[...choice.warnings, unknown, ...warnings].map((warning) => warning && <p>Warning: {warning}</p>)}
+      {[...choice.warnings, unknown, ...warnings].map(
+        (warning) =>
+          warning && (
+            <p>
+              Warning: <Text text={warning} />
+            </p>
+          ),
+      )}
       <p class="quiet">To see the earlier versions of a file, click its name.</p>
       {found.filter((list) => list.entries.length > 0).length > 1 && (
         <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>
@@ -172,9 +180,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
       {rows.length > MAX_SHOWN && (
         <p>
           {rows.length - MAX_SHOWN} more entries are not shown. To list them all, run{' '}
-          <code>
-            homelab autopilot backup files {service} --backup {shellWord(backup.id)} --path {shellWord(folder)}
-          </code>
+          <Text text={homelab`autopilot backup files ${service} --backup ${backup.id} --path ${folder}`} />
         </p>
       )}
       {entries.length > 0 && (

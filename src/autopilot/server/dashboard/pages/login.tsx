@@ -1,6 +1,7 @@
 import {raw} from 'hono/html'
 
 import {Document} from '../components/layout.js'
+import {homelab} from '../../../../domain/text/advice.js'
 
 /** Styles of the login page. They are part of the page, because other files cannot be loaded without the token. */
 export const LOGIN_STYLE = `
@@ -52,7 +53,8 @@ export function LoginPage({next, rejected, secret}: LoginForm) {
         <h1>homelab</h1>
         {secret === undefined && (
           <p>
-            To get a login link, run <code>homelab autopilot dashboard</code>. Paste the link here, or enter a token.
+            To get a login link, run <code>{String(homelab`autopilot dashboard`)}</code>. Paste the link here, or enter
+            a token.
           </p>
         )}
         <form method="post" action="/login">

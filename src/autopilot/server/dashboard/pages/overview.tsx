@@ -15,6 +15,8 @@ import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {ScheduledJob} from '../data/facts.js'
 import {rootCauses, type RootCause} from '../data/root-causes.js'
 import type {ServiceView} from '../data/service-views.js'
+import {homelab} from '../../../../domain/text/advice.js'
+import {Text} from '../components/advice.js'
 
 interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'offline' | 'services'> {
   readonly infrastructure: readonly HealthRow[]
@@ -40,7 +42,7 @@ export function OverviewPage(props: OverviewProps) {
       <p class="lead">
         {services.length === 0 ? (
           <>
-            To create a config file, run <code>homelab autopilot init</code>. Then reload this page.
+            To create a config file, run <Text text={homelab`autopilot init`} />. Then reload this page.
           </>
         ) : (
           protectionSummary(services)

@@ -6,19 +6,13 @@ import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
 import {Findings, type OpenFinding} from '../components/findings.js'
 import {BackUpAllButton} from '../components/form.js'
 import {Page} from '../components/layout.js'
-import {
-  Ago,
-  capitalized,
-  Meter,
-  NextJobs,
-  runState,
-  State,
-  stepState,
-  TextWithCommands,
-} from '../components/indicators.js'
+import {Ago, capitalized, Meter, NextJobs, runState, State, stepState} from '../components/indicators.js'
 import {TransferList} from '../components/transfers.js'
 import {servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
+import {Text} from '../components/advice.js'
+import {homelab, type Prose} from '../../../../domain/text/advice.js'
+import {splitProse} from '../../../core/prose-lines.js'
 
 interface RunsProps {
   readonly runs: ReturnType<Facts['runs']>
@@ -109,7 +103,7 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
       <TransferList transfers={own} />
       {run.open > 0 && !run.active && (
         <p class="detail">
-          This run was interrupted. To continue it: <code>homelab autopilot resume {run.run}</code>
+          This run was interrupted. To continue it: <Text text={homelab`autopilot resume ${run.run}`} />
         </p>
       )}
       <table class="steps">
@@ -146,14 +140,16 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
                   )}
                   {filesPutBack(step)?.problems.map((problem) => (
                     <p>
-                      <State tone="bad">Not restored: {problem}</State>
+                      <State tone="bad">
+                        Not restored: <Text text={problem} />
+                      </State>
                     </p>
                   ))}
                   {[hint, ...restoreLocation(step), ...undoLines(step)].map(
                     (text) =>
-                      typeof text === 'string' && (
+                      text !== undefined && (
                         <small>
-                          <TextWithCommands text={text} />
+                          <Text text={text} />
                         </small>
                       ),
                   )}
@@ -174,20 +170,20 @@ function filesPutBack({result: {missing} = {}}: StepRow): MissingFiles | undefin
 }
 
 /** Returns the lines that describe the guest, folder or missing files that a restore has created. */
-function restoreLocation(step: StepRow): string[] {
+function restoreLocation(step: StepRow): Prose[] {
   const {name, node, summary, target, vmid} = step.result ?? {}
-  if (filesPutBack(step) !== undefined) return String(summary).split('\n')
+  if (filesPutBack(step) !== undefined) return splitProse(summary ?? '', '\n')
   if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
   if (typeof target !== 'string' || target === '/') return []
   // Prefer the restore's summary, which names the exact folder. For example, restoring /srv/photos to /tmp/out creates
   // /tmp/out/srv/photos.
-  return typeof summary === 'string' ? summary.split('\n') : [`The restored files are in ${target}`]
+  return summary !== undefined ? splitProse(summary, '\n') : [`The restored files are in ${target}`]
 }
 
 /** Returns the lines that say where an in-place restore moved the previous files, and how to undo the restore. */
-function undoLines({result = {}}: StepRow): string[] {
+function undoLines({result = {}}: StepRow): Prose[] {
   const {summary, undoCommand} = result
-  return undoCommand !== undefined && typeof summary === 'string' ? summary.split('\n').slice(1) : []
+  return undoCommand !== undefined && summary !== undefined ? splitProse(summary, '\n').slice(1) : []
 }
 
 function durationOf({endedAt, outcome, startedAt}: StepRow, now: number): string {

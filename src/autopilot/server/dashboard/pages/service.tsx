@@ -26,6 +26,7 @@ import type {ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {OfferedAction} from '../data/service-actions.js'
 import type {ServiceView} from '../data/service-views.js'
+import {Text} from '../components/advice.js'
 
 interface ServiceProps {
   readonly service: ServiceView<ServiceDetails>
@@ -61,7 +62,9 @@ export function ServicePage(props: ServiceProps) {
       {problems.length > 0 && (
         <ul class="issues" aria-label="Problems">
           <li class={tone}>
-            <State tone={tone}>{problems[0]}</State>
+            <State tone={tone}>
+              <Text text={problems[0]!} />
+            </State>
             <ProblemLines lines={problems.slice(1)} />
           </li>
         </ul>
@@ -133,7 +136,9 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
         {notTestable === undefined ? (
           restoreSeconds !== undefined && <small>took {formatDuration(restoreSeconds)}</small>
         ) : (
-          <small>{notTestable}</small>
+          <small>
+            <Text text={notTestable} />
+          </small>
         )}
         {notLoadTested.map(({database, reason}) => (
           <small>

@@ -16,6 +16,7 @@ import {
 import {Page} from '../components/layout.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {PageClock} from '../data/page-clock.js'
+import {Text} from '../components/advice.js'
 
 /**
  * If a storage is expected to be full within this many days, the dashboard's storage page shows a warning in its
@@ -70,7 +71,9 @@ function EstimateTable({advice, deduplication = [], results}: StorageEstimate) {
   return (
     <>
       {[...deduplication.map(deduplicationText), ...advice].map((text) => (
-        <p>{text}</p>
+        <p>
+          <Text text={text} />
+        </p>
       ))}
       <table class="cards">
         <thead>

@@ -3,6 +3,7 @@ import type {AccessFlags} from '../../../../cli/create/access-flags.js'
 import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../../../../cli/guest/action-command.js'
 import {changedSentence, plannedSentence} from '../../../../cli/guest-config/change-text.js'
 import type {Guest} from '../../../../domain/guest.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 import {CloudInitService} from '../../../../services/guest-config/cloud-init.js'
 import type {ConfigChange, ConfigPreview} from '../../../../services/guest-config/config.js'
 
@@ -43,7 +44,7 @@ After changing the cloud-init settings of a running VM, run "vm cloudinit regene
     return plannedSentence(guest, preview, this.verb)
   }
 
-  protected override sentence(changed: ConfigChange): string {
-    return changedSentence(changed, this.past, this.hints)
+  protected override sentence(changed: ConfigChange): Prose {
+    return changedSentence(changed, this.past)
   }
 }

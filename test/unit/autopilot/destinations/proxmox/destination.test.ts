@@ -25,6 +25,7 @@ import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {copyDestination, GUEST, guestService} from '../../../../helpers/autopilot/storage-lab.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {plain} from '../../../../helpers/cli/plain.js'
 
 const guest: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const db = guestService('db', 'vm', {storage: 'nas'})
@@ -284,12 +285,12 @@ describe('capturing a guest', () => {
       ide2: 'none,media=cdrom',
       virtiofs0: 'dirid=photos',
     }
-    expect(await components('qemu', config)).to.deep.equal([
+    expect(plain(await components('qemu', config))).to.deep.equal([
       {name: 'scsi0'},
       {
         name: 'scsi1',
         leftOut: 'the backup option is off for this disk',
-        remedy: 'homelab proxmox vm config set 101 scsi1=nas:vm-1-disk-1,size=32G,backup=1',
+        remedy: 'homelab proxmox vm disk set 101 scsi1 --backup',
       },
       {name: 'virtiofs0', leftOut: 'this mount is a folder on the node; back it up as a service of type generic'},
     ])
@@ -313,13 +314,13 @@ describe('capturing a guest', () => {
       'rootfs',
       '-/srv/films',
     ])
-    expect(found[0]!.remedy).to.contain('backup=1')
+    expect(plain(found[0]!.remedy)).to.contain('lxc disk set 101 mp0 --backup')
   })
 
   it('suggests a restart for a pending backup option, and attaching a detached disk', async () => {
     const current = {mp0: 'nas:a,mp=/a', unused0: 'nas:b'}
     const found = await components('lxc', current, {...current, mp0: 'nas:a,mp=/a,backup=1'})
-    expect(found.map(({name, remedy}) => [name, remedy])).to.deep.equal([
+    expect(plain(found.map(({name, remedy}) => [name, remedy]))).to.deep.equal([
       ['mp0', 'homelab proxmox lxc reboot 101'],
       ['unused0', 'homelab proxmox lxc disk attach 101 unused0 --mount /PATH'],
     ])

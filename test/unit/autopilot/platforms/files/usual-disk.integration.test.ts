@@ -28,7 +28,7 @@ describe('restores into a source whose disk is not mounted', () => {
   it('nothing is written below the mount point, also after another backup', async () => {
     expect((await failed(lab.putBack())).message).to.contain(`not mounted on ${lab.source}`)
     await lab.backUp()
-    expect((await failed(lab.restore(id))).hint).to.contain(`--backup ${id} --in-place --allow-other-disk`)
+    expect(String((await failed(lab.restore(id))).hint)).to.contain(`--backup ${id} --in-place --allow-other-disk`)
     expect(fs.readdirSync(lab.source)).to.deep.equal([])
   })
 

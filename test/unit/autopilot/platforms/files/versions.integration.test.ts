@@ -6,6 +6,7 @@ import {RestoreRuns, type RestoreJob} from '../../../../../src/autopilot/backup/
 import {ok} from 'neverthrow'
 import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+import {plain} from '../../../../helpers/cli/plain.js'
 
 describe('versions of one file', () => {
   let lab: FileLab
@@ -50,7 +51,7 @@ describe('versions of one file', () => {
   it('a restore that changes nothing names the newest backup in which the file differs', async () => {
     const restored = await succeeded(lab.restorePath('letter'))
     expect(restored).to.include({unchanged: true})
-    expect(restored)
+    expect(plain(restored))
       .property('summary')
       .to.contain(`--in-place --backup ${ids[1]} --path ${letter}`)
       .and.not.contain('restored')

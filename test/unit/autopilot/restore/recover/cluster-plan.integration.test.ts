@@ -171,7 +171,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect(guests[0]).to.deep.include({state: 'restore', without: ['mp0']})
     const note = manual.find(({subject}) => subject === 'lxc 200')
     expect(note?.message).to.equal('the guest is restored without mp0: /mnt/media/films does not exist')
-    expect(note?.hint).to.contain('pct set 200 --mp0 /mnt/media/films,mp=/films')
+    expect(String(note?.hint)).to.contain('pct set 200 --mp0 /mnt/media/films,mp=/films')
   })
 
   it('blocks a container until the node grants the IDs of its lxc.idmap', async () => {
@@ -184,7 +184,9 @@ describe('the recovery of a three-node cluster onto one new node', () => {
 
     const fresh = await planWith('root:100000:65536\nann:1000:2\n')
     expect(fresh?.state).to.equal('blocked')
-    expect(fresh?.reason?.hint).to.match(/: echo root:1000:2 >> \/etc\/subuid; echo root:44:1 >> \/etc\/subgid$/)
+    expect(String(fresh?.reason?.hint)).to.match(
+      /: echo root:1000:2 >> \/etc\/subuid; echo root:44:1 >> \/etc\/subgid$/,
+    )
     expect((await planWith('root:100000:65536\nroot:1001:1\nroot:1000:1\nroot:44:1\n'))?.state).to.equal('restore')
   })
 
@@ -200,7 +202,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     const request = {exportFiles: new Map(), guests: [vm(100, 'usb0: host=10c4:ea60'), vm(101)], map: []}
     const {guests} = (await planCluster(pveFor(target), request))._unsafeUnwrap()
     expect(guests.map(({state}) => state)).to.eql(['blocked', 'restore'])
-    expect(guests[0]?.reason?.hint).to.contain('qmrestore')
+    expect(String(guests[0]?.reason?.hint)).to.contain('qmrestore')
   })
 
   it('ignores forged files that delete a resource or name a secret command', async () => {

@@ -100,7 +100,7 @@ describe('the record of backup tests', () => {
         const gauge = new RegExp(`restore_test_ok{[^}]*service="${name}"[^}]*} (\\d)`).exec(metrics)?.[1]
 
         expect(testResult === 'failed').to.equal(hasFailed)
-        expect(problem.includes('failed its test')).to.equal(hasFailed)
+        expect(String(problem).includes('failed its test')).to.equal(hasFailed)
         expect(audited.codes.includes('test-failed')).to.equal(hasFailed)
         expect(audited.lastTest?.result).to.equal(testResult === 'skipped' ? undefined : testResult)
         expect(dashboard.find((service) => service.name === name)!.testResult).to.equal(testResult)

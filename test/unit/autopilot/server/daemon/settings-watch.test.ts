@@ -36,7 +36,7 @@ describe('a changed config file', () => {
     expect(watch.hasChanged()).to.equal(true)
     expect(await watch.next()).to.equal(undefined)
     expect(watch.hasChanged()).to.equal(false)
-    expect(autopilot.fileProblem).to.contain(`homelab config trust ${file}`)
+    expect(String(autopilot.fileProblem)).to.contain(`homelab config trust ${file}`)
     await trust()
     expect(watch.hasChanged()).to.equal(true)
     expect(await watch.next()).not.to.equal(undefined)

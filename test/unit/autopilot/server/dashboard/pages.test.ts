@@ -69,7 +69,7 @@ describe('pages of the dashboard', () => {
     })
     app = dashboard(autopilot, {
       start: () => expect.fail('no run is started'),
-      actions: actionsOf(autopilot, {fileWords: ''} as never),
+      actions: actionsOf(autopilot, {} as never),
       reloadSettings: async () => void Object.assign(autopilot.installation, {settings: saved}),
       onError: (error) => expect.fail(error.stack),
       assets: {script: '', style: ''},
@@ -356,7 +356,7 @@ describe('pages of the dashboard', () => {
     autopilot.state.messages.update('mail', ['1'], {sentAt: NOW})
     const page = await get('/alerts')
     expect(page.match(/<a href="\/services\/db">db: backup failed</g)).to.have.length(1)
-    expect(page).to.contain('the disk is full\nTo retry: <code>homelab autopilot backup run db</code>')
+    expect(page).to.contain(text)
     expect(page).to.match(/waiting for phone, sent to mail/)
   })
 

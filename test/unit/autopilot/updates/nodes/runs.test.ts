@@ -11,6 +11,7 @@ import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {RULES} from '../../../../helpers/updates/upgrade-trials.js'
+import {plain} from '../../../../helpers/cli/plain.js'
 
 const MINUTE = 60_000
 const members = ['pve1', 'pve2', 'pve3'].map((node) => ({node, online: true}))
@@ -144,7 +145,7 @@ describe('node upgrade steps', () => {
     expect(silent)
       .to.have.property('message')
       .that.matches(/timed out after 20m waiting for pve1 to answer over SSH: no route$/)
-    expect(silent).to.have.property('hint').that.contains('. Look at its cable. ')
+    expect(plain(silent)).to.have.property('hint').that.contains('. Look at its cable. ')
     expect(clock.now() - begun).to.equal(20 * MINUTE)
   })
 
@@ -160,7 +161,7 @@ describe('node upgrade steps', () => {
       const run = plan()
       const stopped = await resume(run)
       expect(stopped, what).to.include({kind})
-      expect(stopped).to.have.property('hint').that.contains(standing)
+      expect(plain(stopped)).to.have.property('hint').that.contains(standing)
       expect(reported.at(-1)).to.match(/^update_failed: the upgrade of pve1 stopped: not allowed\n/)
       node.broken = {}
       node.did.length = 0

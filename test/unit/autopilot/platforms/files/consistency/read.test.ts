@@ -6,6 +6,7 @@ import {okAsync} from 'neverthrow'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {INCOMPLETE, skippedFiles} from '../../../../../../src/autopilot/destinations/restic/direct-selection.js'
 import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
+import {plain} from '../../../../../helpers/cli/plain.js'
 
 describe('a source that changes while it is read', () => {
   let home: string
@@ -71,7 +72,7 @@ case $1 in /etc/fstab) echo '${fstab}' ;; /proc/self/mounts) echo '${mounts}' ;;
   it('has a component for each disk inside it, although its path leads through a link', async () => {
     const tables = {mounts: disk('srv/photos/2019'), fstab: disk('srv/photos/2020')}
     const {components} = (await capture([], {source: 'link/photos', ...tables}))._unsafeUnwrap()
-    expect(components.map(({name, remedy}) => [name, remedy])).to.deep.equal([
+    expect(plain(components.map(({name, remedy}) => [name, remedy]))).to.deep.equal([
       [at('link/photos'), undefined],
       [at('link/photos/2019'), undefined],
       [at('link/photos/2020'), `mount ${at('srv/photos/2020')}`],

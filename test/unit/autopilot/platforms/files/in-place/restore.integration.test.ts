@@ -39,7 +39,9 @@ describe('restores in place', () => {
     const folder = lab.at('.homelab-displaced', store!)
     expect(restored).to.deep.include({displaced: [{folder, files: 2}]})
     expect(JSON.stringify(restored)).not.to.contain('rm -rf')
-    expect(restored.summary).to.contain(`moved 2 files aside to ${folder}`).and.to.contain('restore photos --undo')
+    expect(String(restored.summary))
+      .to.contain(`moved 2 files aside to ${folder}`)
+      .and.to.contain('restore photos --undo')
     expect([inode(), fs.statSync(lab.at('.homelab-displaced')).mode & 0o777]).to.deep.equal([before, 0o700])
 
     fs.rmSync(folder, {recursive: true})

@@ -1,0 +1,13 @@
+import {Advice, joinProse, partsOf, type Prose} from '../../domain/text/advice.js'
+
+/** Like `String.split`, but keeps the commands, and never splits one. */
+export function splitProse(text: Prose, separator: RegExp | string): Prose[] {
+  const pieces: Prose[][] = [[]]
+  for (const part of partsOf(text)) {
+    const [first = '', ...others] = typeof part === 'string' ? part.split(separator) : [new Advice([part])]
+    pieces.at(-1)!.push(first)
+    pieces.push(...others.map((other) => [other]))
+  }
+
+  return pieces.map((piece) => joinProse(piece, ''))
+}

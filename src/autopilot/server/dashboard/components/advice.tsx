@@ -1,0 +1,41 @@
+import {createContext, useContext} from 'hono/jsx'
+import {commandText, type CommandLine} from '../../../../domain/text/command-line.js'
+import type {SuggestedAction} from '../data/suggested-actions.js'
+import {canAct} from './form.js'
+import {partsOf, type Prose} from '../../../../domain/text/advice.js'
+import {forConfigFile} from '../../../core/settings/suggested-commands.js'
+
+/** What a page needs to show suggested commands: their `--file`, and the actions that they stand for. */
+export const Suggestions = createContext<{
+  readonly file?: string | undefined
+  readonly actionFor?: (line: CommandLine) => SuggestedAction | undefined
+}>({})
+
+/** Shows text with its suggested commands. Each is the button of an action that the user may start, or can be copied. */
+export function Text({isCopyOnly, text}: {readonly text: Prose; readonly isCopyOnly?: boolean}) {
+  const parts = partsOf(forConfigFile(text, useContext(Suggestions).file))
+  const Line = isCopyOnly || !canAct() ? Command : ButtonOrCommand
+  return <>{parts.map((part) => (typeof part === 'string' ? part : <Line line={part} />))}</>
+}
+
+function ButtonOrCommand({line}: {readonly line: CommandLine}) {
+  const action = useContext(Suggestions).actionFor?.(line)
+  if (action === undefined) return <Command line={line} />
+  return (
+    <span class="actions suggested">
+      <a class={action.isDestructive ? 'danger' : undefined} href={action.url} title={commandText(line)}>
+        {action.label}
+      </a>
+    </span>
+  )
+}
+
+/** Shows a command to copy. The style sheet labels the button, so that the label is never selected with the command. */
+function Command({line}: {readonly line: CommandLine}) {
+  return (
+    <>
+      <code>{commandText(line)}</code>
+      <button type="button" class="copy secondary" aria-label="Copy the command" />
+    </>
+  )
+}

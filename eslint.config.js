@@ -246,6 +246,7 @@ export default defineConfig(
         'error',
         {...Object.fromEntries(Object.keys(LAYERS).map((layer) => [layer, null])), ...FOLDERS},
       ],
+      'house/no-command-in-text': 'error',
       'house/no-cycles': 'error',
       'no-console': 'error',
       'no-restricted-globals': [
@@ -285,6 +286,16 @@ export default defineConfig(
   {
     files: ['src/{cli,commands,autopilot/cli}/**/*.ts'],
     rules: {'house/no-double-cast': 'error'},
+  },
+  {
+    // Help, the tag itself, and a program that runs on other hosts.
+    files: [
+      'src/cli/help*.ts',
+      'src/{autopilot/config,config/format}/schema.ts',
+      'src/domain/text/advice.ts',
+      'src/autopilot/setup/deploy/gate/program.ts',
+    ],
+    rules: {'house/no-command-in-text': 'off'},
   },
   ...architecture,
   importsOf('commands/autopilot', {

@@ -1,6 +1,6 @@
 /**
- * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, and no
- * double cast without a reason.
+ * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, no
+ * double cast without a reason, and no command line in a message.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 import fs from 'node:fs'
@@ -130,6 +130,46 @@ const noDoubleCast = {
   },
 }
 
+const COMMAND_LINE =
+  /(?<![\w/.@=-]|[Tt]he )homelab (?:(?:auth|autopilot|completion|config|context|proxmox|simulator|-c) |(?:doctor|help|top)\b)/
+/** The properties and functions whose texts are help. */
+const HELP = /^(?:about|describe|described|description|examples|summary)$|(?:Description|Flag)$/
+
+function isHelp({callee, id, key}) {
+  const name = key ?? id ?? callee?.property ?? callee
+  return HELP.test(name?.name ?? '')
+}
+
+/** Forbids a `homelab` command line in a string, except in help. It would lack the context and the right quotes. */
+const noCommandInText = {
+  meta: {
+    messages: {text: 'Suggest a command with the tag homelab`…` from domain/text/advice.ts, not in a string.'},
+    schema: [],
+    type: 'problem',
+  },
+  create(context) {
+    const check = (node, isCommand) => {
+      if (isCommand && !context.sourceCode.getAncestors(node).some(isHelp)) context.report({messageId: 'text', node})
+    }
+    return {
+      'Literal[value=type(string)], JSXText': (node) => check(node, COMMAND_LINE.test(node.value)),
+      TemplateElement(node) {
+        const {tag} = node.parent.parent
+        if (tag?.name === 'homelab' || tag?.callee?.name === 'runOn') return
+        const {raw} = node.value
+        check(node, COMMAND_LINE.test(raw) || (!node.tail && /(?:^|: )homelab $/.test(raw)))
+      },
+      'CallExpression[callee.name="shellLine"] > ArrayExpression': (node) =>
+        check(node, node.elements[0]?.value === 'homelab'),
+    }
+  },
+}
+
 export const houseRules = {
-  rules: {'file-names': fileNames, 'no-cycles': noCycles, 'no-double-cast': noDoubleCast},
+  rules: {
+    'file-names': fileNames,
+    'no-command-in-text': noCommandInText,
+    'no-cycles': noCycles,
+    'no-double-cast': noDoubleCast,
+  },
 }

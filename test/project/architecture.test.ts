@@ -61,6 +61,18 @@ const BROKEN: ReadonlyArray<{
     code: '// Cast:\nf(x as unknown as Y)',
     rule: 'house/no-double-cast',
   },
+  {
+    what: 'a command line in a message',
+    file: 'src/domain/x.ts',
+    code: "f('See: homelab doctor')",
+    rule: 'house/no-command-in-text',
+  },
+  {
+    what: 'a command line that is assembled as text',
+    file: 'src/domain/x.ts',
+    code: 'f(`See: homelab ${topic} list`)',
+    rule: 'house/no-command-in-text',
+  },
   {what: 'a literal spread', file: 'src/domain/x.ts', code: 'f({...{a: 1}})', rule: 'no-restricted-syntax'},
   {
     what: 'an alias of ResultAsync',

@@ -1,0 +1,77 @@
+import path from 'node:path'
+import ts from 'typescript'
+
+/** Stand for a word and for a list of words that are only known at run time. */
+export const WORD = '□'
+export const WORDS = '…'
+/** A type with more values than this counts as any word. */
+const MAX_VALUES = 12
+
+export interface SourceSuggestion {
+  /** `FILE:LINE` */
+  readonly place: string
+  /** The words after `homelab`. A template with conditions gives one suggestion for each of their outcomes. */
+  readonly words: readonly string[]
+}
+
+/** Finds every use of the tag `homelab` in src, and evaluates its values as far as their types and constants allow. */
+export function suggestionsInSource(): SourceSuggestion[] {
+  const host = {...ts.sys, onUnRecoverableConfigFileDiagnostic() {}}
+  const {fileNames, options} = ts.getParsedCommandLineOfConfigFile(path.resolve('tsconfig.json'), {}, host)!
+  const files = fileNames.filter((file) => path.relative('.', file).startsWith('src'))
+  const program = ts.createProgram(files, options)
+  const checker = program.getTypeChecker()
+  const found: SourceSuggestion[] = []
+
+  function textsOf(node: ts.Expression): string[] {
+    if (ts.isStringLiteralLike(node)) return [node.text]
+    if (ts.isParenthesizedExpression(node) || ts.isSpreadElement(node)) return textsOf(node.expression)
+    if (ts.isConditionalExpression(node)) return [...textsOf(node.whenTrue), ...textsOf(node.whenFalse)]
+    if (ts.isArrayLiteralExpression(node))
+      return combinations([[' '], ...node.elements.flatMap((element) => [wordsOf(element), [' ']])])
+    if (ts.isTemplateExpression(node)) {
+      const spans = node.templateSpans.flatMap(({expression, literal}) => [wordsOf(expression), [literal.text]])
+      return combinations([[node.head.text], ...spans])
+    }
+
+    const declaration = ts.isIdentifier(node) ? checker.getSymbolAtLocation(node)?.valueDeclaration : undefined
+    if (declaration && ts.isVariableDeclaration(declaration) && declaration.initializer)
+      return textsOf(declaration.initializer)
+    const type = checker.getTypeAtLocation(node)
+    const types = type.isUnion() ? type.types : [type]
+    if (types.length <= MAX_VALUES && types.every((part) => part.isStringLiteral()))
+      return types.map(({value}) => value)
+    return isList(node) ? [` ${WORDS} `] : [WORD]
+  }
+
+  function isList(node: ts.Expression): boolean {
+    const type = checker.getTypeAtLocation(node)
+    return (
+      ts.isSpreadElement(node) || (type.isUnion() ? type.types : [type]).some((part) => checker.isArrayLikeType(part))
+    )
+  }
+
+  /** A string is one word, even if it is empty or has spaces. */
+  function wordsOf(node: ts.Expression): string[] {
+    return isList(node) ? textsOf(node) : textsOf(node).map((text) => text.replaceAll(' ', '␣'))
+  }
+
+  function visit(node: ts.Node): void {
+    ts.forEachChild(node, visit)
+    if (!ts.isTaggedTemplateExpression(node) || node.tag.getText() !== 'homelab') return
+    const source = node.getSourceFile()
+    const place = `${path.relative('.', source.fileName)}:${source.getLineAndCharacterOfPosition(node.getStart()).line + 1}`
+    const commands = textsOf(node.template).flatMap((text) => text.split(/ (?:&&|\|) homelab /))
+    for (const command of new Set(commands)) {
+      const [own = ''] = `${command} `.split(/ (?:--|&&|[|<>]+) /)
+      found.push({place, words: own.split(' ').filter(Boolean)})
+    }
+  }
+
+  for (const file of files) visit(program.getSourceFile(file)!)
+  return found
+}
+
+function combinations(parts: readonly (readonly string[])[]): string[] {
+  return parts.reduce<string[]>((texts, part) => texts.flatMap((text) => part.map((next) => text + next)), [''])
+}

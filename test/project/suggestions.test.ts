@@ -1,0 +1,56 @@
+import type {Command} from '@oclif/core'
+import {expect} from 'chai'
+import {allCommands} from '../helpers/cli/run-command.js'
+import {suggestionsInSource, WORD, WORDS, type SourceSuggestion} from './suggested-words.js'
+
+/** True if the words can begin with a command's name. */
+function startsWith(words: readonly string[], name: readonly string[]): boolean {
+  const [word, ...rest] = words
+  if (name.length === 0 || word === '--help') return true
+  if (word === WORDS) return startsWith(rest, name) || startsWith(words, name.slice(1))
+  return (word === name[0] || word === WORD) && startsWith(rest, name.slice(1))
+}
+
+function accepts({flags, id}: Command.Loadable, words: readonly string[]): boolean {
+  if (!startsWith(words, id.split(':'))) return false
+  const known = new Set(['--help'])
+  for (const flag of Object.values(flags)) {
+    known.add(`--${flag.name}`).add(`-${flag.char}`)
+    if (flag.type === 'boolean' && flag.allowNo) known.add(`--no-${flag.name}`)
+  }
+
+  const used = words.filter((word) => /^␣*-+[a-z]/i.test(word)).map((word) => word.split('=')[0]!)
+  return used.every((flag) => known.has(flag) || (flag.includes(WORD) && !flag.includes('␣')))
+}
+
+describe('the commands that the source suggests', () => {
+  let suggestions: SourceSuggestion[]
+  let commands: readonly Command.Loadable[]
+
+  before(async () => {
+    suggestions = suggestionsInSource()
+    commands = await allCommands()
+  })
+
+  const refusedBy = (available: readonly Command.Loadable[]): string[] =>
+    suggestions
+      .filter(({words}) => words[0] !== '--version' && !available.some((command) => accepts(command, words)))
+      .map(({place, words}) => `${place}: ${words.join(' ')}`)
+
+  it('every suggestion names a command and flags that exist', () => {
+    expect(refusedBy(commands)).to.deep.equal([])
+  })
+
+  it('a renamed flag is found in the suggestions', () => {
+    const renamed = commands.map((command) => {
+      if (command.id !== 'proxmox:backup:restore') return command
+      return {...command, flags: {...command.flags, 'in-place': {...command.flags['in-place']!, name: 'overwrite'}}}
+    })
+    expect(refusedBy(renamed).join('\n')).to.match(/in-place\.ts:\d+: proxmox backup restore □ --in-place/)
+  })
+
+  it('a removed command is found in the suggestions', () => {
+    const others = commands.filter(({id}) => id !== 'proxmox:task:wait')
+    expect(refusedBy(others).join('\n')).to.contain('proxmox task wait')
+  })
+})

@@ -1,10 +1,9 @@
 import {okAsync} from 'neverthrow'
-import {enableContentHint, storageToExtend, withContent} from '../../domain/storage/enable-content.js'
+import {enableContentHint, storageToExtend} from '../../domain/storage/enable-content.js'
 import {holdsFiles} from '../../domain/storage/storage.js'
 import {compareReleases, ReleaseGate} from '../../services/access/release.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {StorageChangeService} from '../../services/storage/change.js'
-import {StorageService} from '../../services/storage/storages.js'
 import type {BaseCommand} from '../base-command.js'
 import {applyOptions, type ChangeFlags} from '../change.js'
 
@@ -48,9 +47,7 @@ export async function offerContent(
     })
   }
 
-  // Someone may have changed the content types while the question was open.
-  const current = await command.unwrap(pve.service(StorageService).find(storage))
-  const settings = {values: {content: withContent(current.content, content)}, remove: []}
+  const settings = {add: {content}, values: {}, remove: []}
   const noSecrets = {native: {}, read: () => okAsync({})}
   const plan = await command.unwrap(pve.service(StorageChangeService).planChange(storage, settings, noSecrets, 4))
   await command.unwrap(plan.apply(applyOptions(command, flags)))

@@ -15,6 +15,16 @@ import type {FlagValues} from '../list-command.js'
 export const setFlags = {
   content: textFlag('Content types that the storage can hold, e.g. images,iso,backup.', 'TYPE,TYPE'),
   nodes: textFlag('Make the storage available only on these nodes.', 'NODE,NODE'),
+  'add-content': Flags.string({
+    description: 'Add these content types, and keep the others.',
+    helpValue: 'TYPE,TYPE',
+    exclusive: ['content'],
+  }),
+  'add-nodes': Flags.string({
+    description: 'Make the storage available on these nodes too.',
+    helpValue: 'NODE,NODE',
+    exclusive: ['nodes', 'all-nodes'],
+  }),
   'all-nodes': Flags.boolean({description: 'Make the storage available on all nodes.', exclusive: ['nodes']}),
   shared: Flags.boolean({...sharedFlag, allowNo: true}),
   ...bwlimitFlag,
@@ -60,11 +70,12 @@ export function settingsFrom(
     ...Object.fromEntries(Object.entries(pairs).map(([key, value]) => [key, wireValue(key, value)])),
     ...defined({content, nodes, shared, bwlimit}),
   }
+  const add = defined({content: wordsOf(flags['add-content']), nodes: wordsOf(flags['add-nodes'])})
   const remove = [...(flags.unset ?? []).flatMap((keys) => keys.split(',')), ...(flags['all-nodes'] ? ['nodes'] : [])]
   const secrets = flags['password-stdin'] || flags['password-file'] !== undefined || flags['keyring-file'] !== undefined
-  if (Object.keys(values).length === 0 && remove.length === 0 && !secrets)
+  if (Object.keys({...values, ...add}).length === 0 && remove.length === 0 && !secrets)
     return fail('usage', 'nothing to change', {hint: 'Add --content, --nodes, key=value or --unset KEY'})
-  return ok({values, remove: [...new Set(remove)]})
+  return ok({add, values, remove: [...new Set(remove)]})
 }
 
 /** Describes the change with a line for each option. */

@@ -171,17 +171,16 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
   }
 
   const {content, enabled, nodes, shared} = storage
-  const set = (flag: string, values: readonly string[]) => () =>
-    homelab`proxmox storage set ${job.storage} ${flag} ${values.join(',')}`
   if (!enabled && !isAsleep(job, facts))
     return unusable('is disabled', () => homelab`proxmox storage enable ${job.storage}`)
-  if (!content.includes('backup')) return unusable('does not accept backups', set('--content', [...content, 'backup']))
+  if (!content.includes('backup'))
+    return unusable('does not accept backups', () => homelab`proxmox storage set ${job.storage} --add-content backup`)
   if (nodes === undefined || nodes.includes(guest.node)) return undefined
   const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(
     (node) => !nodes.includes(node),
   )
   return unusable(
     `is not enabled on ${missing.join(', ')}`,
-    shared ? set('--nodes', [...nodes, ...missing]) : undefined,
+    shared ? () => homelab`proxmox storage set ${job.storage} --add-nodes ${missing.join(',')}` : undefined,
   )
 }

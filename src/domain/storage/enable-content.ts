@@ -13,11 +13,5 @@ export function storageToExtend(storages: readonly NodeStorage[]): NodeStorage |
 export function enableContentHint(storages: readonly NodeStorage[], content: string): Prose {
   const directory = storageToExtend(storages)
   if (directory === undefined) return `Add a directory storage with the content type "${content}"`
-  const types = withContent(directory.content, content)
-  return prose`To enable it: ${homelab`proxmox storage set ${directory.storage} --content ${types}`}`
-}
-
-/** The value of the option `content` with one more type. Proxmox VE refuses `none` together with other types. */
-export function withContent(types: readonly string[], content: string): string {
-  return [...types.filter((type) => type !== 'none' && type !== content), content].join(',')
+  return prose`To enable it: ${homelab`proxmox storage set ${directory.storage} --add-content ${content}`}`
 }

@@ -61,6 +61,8 @@ export interface SwitchPreview {
 }
 
 export interface StorageSettings {
+  /** Comma-separated entries to add to the storage's current lists. */
+  readonly add?: {readonly content?: string; readonly nodes?: string}
   readonly values: StorageValues
   readonly remove: readonly string[]
 }
@@ -206,13 +208,13 @@ export class StorageChangeService extends Service {
   }
 
   /** The settings that differ from the configuration now. */
-  private compare(name: string, {remove, values}: StorageSettings): ResultAsync<StorageChange, Failure> {
+  private compare(name: string, {add, remove, values}: StorageSettings): ResultAsync<StorageChange, Failure> {
     return ResultAsync.combine([
       this.storages.find(name),
       this.cluster.resources('node'),
       this.releases.isDescribed(),
     ] as const).andThen(([definition, resources, isDescribed]) =>
-      possibleChange(definition, {values, remove}, isDescribed)
+      possibleChange(definition, {values: {...values, ...extendedLists(definition, add)}, remove}, isDescribed)
         .andThen((checked) => membersFrom(checked['nodes'], resources).map(() => checked))
         .asyncAndThen((checked) => this.supported(checked).map(() => checked))
         .map((checked) => ({
@@ -263,6 +265,17 @@ function explainEsxiLogin(failed: Failure): Failure {
     ...failed,
     kind: 'certificate-untrusted',
     hint: 'Install the CA certificate of the ESXi host on every node, and use the host name from its certificate. On a network that you trust, add --skip-cert-verification instead',
+  }
+}
+
+function extendedLists({content, nodes}: StorageDefinition, add: StorageSettings['add'] = {}): StorageValues {
+  const extend = (list: readonly string[], entries: string) => [...new Set([...list, ...entries.split(',')])].join(',')
+  // Proxmox VE refuses `none` together with other types.
+  const types = content.filter((type) => type !== 'none')
+  return {
+    ...(add.content !== undefined && {content: extend(types, add.content)}),
+    // A storage without a list is on all nodes already.
+    ...(add.nodes !== undefined && nodes !== undefined && {nodes: extend(nodes, add.nodes)}),
   }
 }
 

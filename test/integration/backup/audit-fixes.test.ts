@@ -144,12 +144,12 @@ describe('backup audit', () => {
     },
     'a storage for other content': {
       code: 'job-storage-unusable',
-      fix: 'storage set nas --content iso,backup',
+      fix: 'storage set nas --add-content backup',
       cause: () => send('PUT', '/storage/nas', {content: 'iso'}),
     },
     'a storage for other nodes': {
       code: 'job-storage-unusable',
-      fix: 'storage set nas --nodes pve1,pve3',
+      fix: 'storage set nas --add-nodes pve3',
       cause: () => send('PUT', '/storage/nas', {nodes: 'pve1'}),
     },
     'an empty pool': {

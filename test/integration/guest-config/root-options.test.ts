@@ -226,6 +226,6 @@ describe('root-only options and snippets', () => {
 
   it('explains how to enable snippets', async () => {
     for (const storage of ['local', 'nas']) await run(`storage set ${storage} --content iso`)
-    expect(await run('snippet upload hook.sh', 8)).to.contain('storage set local --content iso,snippets')
+    expect(await run('snippet upload hook.sh', 8)).to.contain('storage set local --add-content snippets')
   })
 })

@@ -13,7 +13,7 @@ export default class StorageSet extends BaseCommand {
   static override summary = "Update a storage's configuration."
   static override description = `Common storage settings have their own flags. Pass any other Proxmox VE storage option as key=value; "storage show" lists the current options. You cannot change where an existing storage keeps its data, such as the path, server or volume group.
 
---content, --nodes and key=value replace the whole value, so list everything that should stay. If a new retention policy (prune-backups) would delete backups that the old one keeps, the command asks for confirmation.
+--content, --nodes and key=value replace the whole value, so list everything that should stay, or use --add-content and --add-nodes. If a new retention policy (prune-backups) would delete backups that the old one keeps, the command asks for confirmation.
 
 If someone else changes the storage at the same time, nothing is applied and the exit code is 6.`
   static override examples = [

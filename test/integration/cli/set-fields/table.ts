@@ -743,6 +743,8 @@ const BACKUPS: readonly Subject[] = [
     rows: {
       '--content iso': {content: 'iso'},
       '--nodes pve2': {nodes: 'pve2'},
+      '--add-content iso': {content: 'backup,iso'},
+      '--add-nodes pve2': {nodes: 'pve1,pve2'},
       '--all-nodes': {nodes: null},
       '--no-shared': {shared: '0'},
       '--bwlimit restore=200': {bwlimit: 'restore=200'},

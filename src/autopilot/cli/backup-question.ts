@@ -10,7 +10,8 @@ import type {BaseCommand} from '../../cli/base-command.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 
 /** Says what a restore does with data that is newer than the backup. */
-export function newerDataText({partInPlace}: RestoreCapabilities, inPlace: boolean): string {
+export function newerDataText({partInPlace}: RestoreCapabilities, inPlace: boolean, isMissingOnly: boolean): string {
+  if (isMissingOnly) return 'Only missing files come back. Overwritten files stay as they are.'
   if (!inPlace) return 'Your current data stays as it is.'
   return partInPlace ? 'Newer files are moved aside, not deleted.' : 'The backup replaces all newer changes.'
 }

@@ -90,7 +90,7 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
  * Returns the backup to restore, and prints its warnings. If it lacks requested data, or is in doubt with nothing older
  * to offer, the command will exit with `partial`. Ends the command with `usage` if the user must choose, and cannot be asked.
  */
-export async function backupToRestore(context: RestoreCommand): Promise<Backup> {
+export async function backupToRestore(context: RestoreCommand): Promise<{backup: Backup; wasAsked: boolean}> {
   const {autopilot, command, flags, service} = context
   const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
   const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
@@ -99,7 +99,7 @@ export async function backupToRestore(context: RestoreCommand): Promise<Backup> 
   for (const warning of warnings)
     await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
   if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
-  return withWarnings(context, backup)
+  return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict}
 }
 
 /** True if a restore only puts back missing files. */
@@ -114,7 +114,8 @@ function pathsOf({flags}: BackupCommand): string[] | undefined {
 
 async function settle(context: RestoreCommand, question: Question): Promise<Choice> {
   const {autopilot, command, commandFor, flags, service} = context
-  const newerData = newerDataText(autopilot.drivers.source(service).capabilities, flags['in-place'] === true)
+  const {capabilities} = autopilot.drivers.source(service)
+  const newerData = newerDataText(capabilities, flags['in-place'] === true, isMissingOnly(context))
   if (command.prompt.possible && !flags.yes && command.format !== 'json')
     return askBackup(command, service.name, question, newerData)
   const {options, reasons} = questionTexts(question, localDate)

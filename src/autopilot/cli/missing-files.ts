@@ -8,8 +8,9 @@ import type {Backup} from '../core/state/catalog-records.js'
 import {findPath} from '../restore/browse/listing.js'
 import {performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
 import {withDate} from './backup-question.js'
+import {restoreLine} from './restore-line.js'
 import {restoreOutput} from '../core/runs/output.js'
-import {joinProse, type Prose} from '../../domain/text/advice.js'
+import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 
 interface Planned {
   readonly order: RestoreJob
@@ -18,7 +19,7 @@ interface Planned {
 }
 
 /** Puts back the missing files of a service. The command exits with `partial` if some cannot be put back. */
-export async function putBackMissing(context: RestoreCommand, chosen: Backup): Promise<object> {
+export async function putBackMissing(context: RestoreCommand, chosen: Backup, wasAsked: boolean): Promise<object> {
   const {autopilot, command, flags, service} = context
   const planFrom = (backup: Backup): ResultAsync<Planned, Failure> => {
     const {path: wanted} = flags
@@ -27,10 +28,16 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup): P
     return found.andThen(({path}) => planMissing(context, backup, path, flags.backup !== undefined))
   }
   const {missing, order, plan} = await command.unwrap(withCopies(context, chosen, planFrom))
-  const isExplicit = (flags.backup ?? flags.before) !== undefined
+  const isExplicit = wasAsked || (flags.backup ?? flags.before) !== undefined
+  const commandWith = (place: {to: string} | {'in-place': true}) =>
+    restoreLine(service.name, order.from.id, {from: flags.from, path: flags.path, ...place}, command.runtime.cwd)
   const withHint = (text: Prose, files: MissingFiles): Prose => {
     const lines = [withDate(text, order.from)]
-    if (isEmpty(files) && files.differing > 0) lines.push('to get their backed-up versions, add --to DIR')
+    if (files.differing > 0)
+      lines.push(
+        prose`to get the backed-up versions in a new folder: ${commandWith({to: 'DIR'})}`,
+        prose`to go back to this backup, and move newer files aside: ${commandWith({'in-place': true})}`,
+      )
     if (isEmpty(files) && !isExplicit) lines.push('to look for files that were deleted earlier, add --before 2d')
     return joinProse(lines, '\n')
   }

@@ -65,9 +65,10 @@ export function planRestore(
     const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
     if ('offers' in verdict) {
       const {options, reasons} = questionTexts(verdict, (time) => clock.dateAndAge(time))
+      const newerData = newerDataText(capabilities, inPlace, scope.isMissingOnly)
       const page = inPlace ? 'do/restore-in-place' : 'do/restore'
       return ok<ActionPlan>({
-        text: [...reasons, 'Choose the backup to restore.', newerDataText(capabilities, inPlace)].join('\n'),
+        text: [...reasons, 'Choose the backup to restore.', newerData].join('\n'),
         command: commands.map((flags) => command('restore', service.name, ...flags)).join(' && '),
         alternatives: options.map(({choice: {backup}, text}, index) => ({
           text: `Use backup ${index + 1}`,

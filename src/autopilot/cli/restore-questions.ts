@@ -143,10 +143,8 @@ export async function datesToOffer(
   if ('offers' in verdict) {
     const {options, reasons} = questionTexts(verdict, localDate)
     for (const reason of reasons) await command.warning(reason)
-    const details = newerDataText(
-      autopilot.drivers.source(service).capabilities,
-      ['in-place', 'version'].includes(what),
-    )
+    const {capabilities} = autopilot.drivers.source(service)
+    const details = newerDataText(capabilities, ['in-place', 'version'].includes(what), isMissingOnly)
     const offered = options.map(({choice, text}) => ({value: choice.backup.id, text, details}))
     return [placeholder, ...offered, ...dates.filter((date) => !offered.some(({value}) => value === date.value))]
   }

@@ -78,8 +78,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
-    const backup = await backupToRestore(context)
-    if (isMissingOnly(context)) return putBackMissing(context, backup)
+    const {backup, wasAsked} = await backupToRestore(context)
+    if (isMissingOnly(context)) return putBackMissing(context, backup, wasAsked)
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)

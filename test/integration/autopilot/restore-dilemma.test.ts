@@ -53,9 +53,25 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
         expect(stderr).to.contain('Which backup of photos (1-2)?')
         expect([exitCode, diary(site.at(choice))], stderr).to.eql([0, expected])
       }
+
+      const {stderr, stdout} = await answer(cluster, ['autopilot', 'restore', 'photos'], options, ['2'])
+      expect(stdout + stderr)
+        .to.contain('left alone')
+        .and.not.contain('--before')
     } finally {
       await cluster.stop()
     }
+  })
+
+  it('says that only missing files come back, and prints working commands for the changed files', async () => {
+    const {stderr} = await run('restore', 'photos')
+    expect(stderr).to.contain('Only missing files come back')
+    const putBack = await run(...commandsIn(stderr)[0]!)
+    const [toFolder, inPlace] = commandsIn(putBack.stdout + putBack.stderr)
+    await run(...toFolder!.with(-1, site.at('copy')))
+    expect([diary(site.at('copy')), diary()]).to.eql(['held', 'live'])
+    await run(...inPlace!, '--yes')
+    expect(diary()).to.equal('held')
   })
 
   it('recovers the held backup with --yes, exits with 9, and prints a working command for the newest', async () => {

@@ -164,8 +164,8 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
     commandFor: () => homelab`autopilot restore`,
   }
   try {
-    const {id} = await backupToRestore(context)
-    return {backup: id, isIncomplete}
+    const {backup} = await backupToRestore(context)
+    return {backup: backup.id, isIncomplete}
   } catch (error) {
     if (error instanceof ChoiceNeeded) return {}
     throw error

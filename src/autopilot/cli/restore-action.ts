@@ -57,7 +57,7 @@ export function planRestore(
     const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
     const scope = {paths: file === undefined ? target.missing : [file], isMissingOnly: target.missing !== undefined}
-    const {found, gaps, verdict} = yield* chooseForRestore(autopilot, service, {
+    const {found, gaps, isInDoubt, verdict} = yield* chooseForRestore(autopilot, service, {
       ...scope,
       isExact: true,
       ...defined({id}),
@@ -95,7 +95,7 @@ export function planRestore(
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
       command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
-      fields: [backupField(clock, found, backup), ...fields],
+      fields: [backupField(clock, found, backup, isInDoubt), ...fields],
       alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
@@ -132,7 +132,12 @@ function alternativesTo(
  * Returns the form field that selects the backup. It always holds a specific ID, because a newer backup may appear
  * before the user confirms.
  */
-function backupField(clock: PageClock, found: readonly Backup[], chosen: Backup): Field {
+function backupField(
+  clock: PageClock,
+  found: readonly Backup[],
+  chosen: Backup,
+  isInDoubt: (id: string) => boolean,
+): Field {
   const known = found.filter(({from, place}) => from === undefined && place === undefined)
   const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)
@@ -143,6 +148,7 @@ function backupField(clock: PageClock, found: readonly Backup[], chosen: Backup)
         heldBy && 'held',
         state !== 'ok' && state,
         problemOf(backup) && 'has a problem',
+        isInDoubt(id) && 'in doubt',
       ]
       return [id, words.filter(Boolean).join(', ')] as const
     })

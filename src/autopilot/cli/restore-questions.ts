@@ -131,15 +131,15 @@ export async function datesToOffer(
   autopilot: Autopilot,
   service: ServiceSettings,
   {file, what}: {what: string; file: FileVersions | undefined},
-  dates: readonly Choice[],
+  listed: readonly Choice[],
 ): Promise<readonly Choice[]> {
   const isMissingOnly = what.startsWith('/')
   const folder = isMissingOnly ? what : '/'
   const scope = {paths: [what === 'version' ? file!.path : folder], isExact: true, isMissingOnly}
-  const judge = async (request: RestoreRequest) =>
-    (await command.unwrap(chooseForRestore(autopilot, service, request))).verdict
+  const judge = (request: RestoreRequest) => command.unwrap(chooseForRestore(autopilot, service, request))
   const placeholder = {value: NO_DATE, text: 'Choose a date below'}
-  const verdict = await judge(scope)
+  const {isInDoubt, verdict} = await judge(scope)
+  const dates = listed.map((date) => (isInDoubt(date.value) ? {...date, text: `${date.text}  (in doubt)`} : date))
   if ('offers' in verdict) {
     const {options, reasons} = questionTexts(verdict, localDate)
     for (const reason of reasons) await command.warning(reason)
@@ -151,7 +151,7 @@ export async function datesToOffer(
 
   // The preselected date may be an older one, if only that backup has the missing files.
   const id = dates[0]?.value ?? verdict.backup.id
-  const {doubts} = id === verdict.backup.id ? verdict : optionsOf(await judge({...scope, id}))[0]!
+  const {doubts} = id === verdict.backup.id ? verdict : optionsOf((await judge({...scope, id})).verdict)[0]!
   for (const {message} of doubts) await command.warning(message)
   return doubts.length > 0 ? [placeholder, ...dates] : dates
 }

@@ -49,27 +49,36 @@ export interface RestoreRequest extends BackupChoice, Scope {
   readonly isExact?: boolean
 }
 
+interface RestoreSearch {
+  readonly verdict: Choice | Question
+  readonly found: readonly Backup[]
+  /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */
+  readonly gaps: readonly string[]
+  /** Judges another backup for the same request, whose paths must be exact. */
+  readonly isInDoubt: (id: string) => boolean
+}
+
 /** Returns the absolute form of the requested paths that a backup has. */
 type PathFinder = (backup: Backup) => Promise<readonly string[]>
 
-/**
- * Searches the destinations for the backup to restore. `gaps` are warnings about the places that could not be searched
- * for a newer backup of a Proxmox guest. Returns the failures of `searchBackups`.
- */
+/** Searches the destinations for the backup to restore. Returns the failures of `searchBackups`. */
 export function chooseForRestore(
   autopilot: Autopilot,
   service: ServiceSettings,
   request: RestoreRequest,
-): ResultAsync<{verdict: Choice | Question; found: readonly Backup[]; gaps: readonly string[]}, Failure> {
+): ResultAsync<RestoreSearch, Failure> {
   const {before = Infinity, from, id, isMissingOnly} = request
   const find = pathFinder(autopilot, service, request)
   return safeTry(async function* () {
     const {found, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
     const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
+    const evidence = evidenceFor(autopilot, service, found, newest)
+    const scope = {isMissingOnly, paths: find && request.paths}
+    const isInDoubt = (other: string): boolean =>
+      evidence.history.some((backup) => backup.id === other && doubtsAbout(backup, evidence, scope).length > 0)
     if (id !== undefined) {
-      const evidence = evidenceFor(autopilot, service, found, newest)
       const named = describe(newest, [], evidence, {isMissingOnly, paths: await find?.(newest)})
-      return ok({verdict: {...named, problem: undefined}, found, gaps})
+      return ok({verdict: {...named, problem: undefined}, found, gaps, isInDoubt})
     }
 
     const backups = [...found]
@@ -80,14 +89,14 @@ export function chooseForRestore(
       return chooseAmong(fitting, newest, evidenceFor(autopilot, service, backups, newest), {find, isMissingOnly})
     }
     const verdict = await choose()
-    if (from !== undefined || 'offers' in verdict) return ok({verdict, found, gaps})
+    if (from !== undefined || 'offers' in verdict) return ok({verdict, found, gaps, isInDoubt})
     const lacksPath = (await find?.(verdict.backup))?.length === 0
-    if (!lacksPath && verdict.problem === undefined) return ok({verdict, found, gaps})
+    if (!lacksPath && verdict.problem === undefined) return ok({verdict, found, gaps, isInDoubt})
 
     // A destination for copies may keep its backups for longer.
     for (const target of copyTargets(autopilot.settings, [service]))
       backups.push(...(await listBackups(autopilot, target).unwrapOr([])))
-    return ok({verdict: await choose(), found, gaps})
+    return ok({verdict: await choose(), found, gaps, isInDoubt})
   })
 }
 

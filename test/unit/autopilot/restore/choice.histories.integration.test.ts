@@ -305,4 +305,17 @@ describe('restores without a choice by the user, after random losses, problems a
     await home.loseState()
     expect(await recover(home)).to.eql({backup: home.made[1]!.id, isIncomplete: true})
   })
+
+  it('the wizard and the dashboard label every backup that is in doubt', async () => {
+    const home = new Home(await memoryDatabase())
+    await home.begin()
+    for (const event of ['add', 'encrypt', 'add'] as const) await home.live([24, event])
+    const ids = home.made.map(({id}) => id)
+    const dates = ids.map((value) => ({value, text: 'date'}))
+    const listed = await datesToOffer(unattended(), home.autopilot, SERVICE, {what: 'to', file: undefined}, dates)
+    expect(listed.slice(-2)).to.eql([dates[0], {value: ids[2], text: 'date  (in doubt)'}])
+    const engine: RestoreEngine = {home: '/nowhere', command: () => '', restore: () => ok('')}
+    const {fields} = (await planRestore(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))._unsafeUnwrap()
+    expect(fields![0]!.options!.map(([, text]) => text.includes('in doubt'))).to.eql([true, true, false, false])
+  })
 })

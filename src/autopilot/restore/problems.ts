@@ -22,6 +22,8 @@ export interface Problem {
   readonly component?: Component | undefined
   /** The last backup without the problem, if its finding names one. */
   readonly hold?: Hold | undefined
+  /** The folder, database or guest that has lost data. */
+  readonly subject?: string
   /** When a loss was noticed, in ms since 1970. */
   readonly noticedAt?: number
   readonly loss?: StoredFinding['loss']
@@ -63,6 +65,7 @@ export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): P
       kind: 'loss',
       key: loss.id,
       message: findingText(loss),
+      subject: pathOfSubject(loss.subject),
       hold: loss.holds?.[0],
       noticedAt: loss.openedAt,
       loss: loss.loss,

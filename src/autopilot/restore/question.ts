@@ -1,3 +1,4 @@
+import {quotedPath} from '../backup/changes/wording.js'
 import {optionsOf, type Choice, type Question} from './choice.js'
 import type {Problem} from './problems.js'
 
@@ -19,11 +20,15 @@ export function questionTexts(question: Question, dateOf: (time: number) => stri
       ? `The backup of ${dateOf(backup.time)} has a problem: ${message}.`
       : `${message}, noticed on ${dateOf(noticedAt)}.`,
   )
+  const keys = new Set(optionsOf(question).flatMap((choice) => choice.doubts.map(({key}) => key)))
+  const where = ({subject}: Problem) => (keys.size > 1 && subject !== undefined ? ` in ${quotedPath(subject)}` : '')
+  const offerFor = ({key, kind}: Problem) =>
+    question.offers.findLast((offer) => !offer.doubts.some((own) => own.kind === kind && own.key === key))
   const options = optionsOf(question).map((choice) => {
-    const avoided = doubts.filter(({key, kind}) => !choice.doubts.some((own) => own.kind === kind && own.key === key))
+    const avoided = doubts.filter((doubt) => offerFor(doubt) === choice)
     const contents = new Set([
-      ...avoided.map((doubt) => phrases(doubt).before),
-      ...choice.doubts.map((doubt) => phrases(doubt).after),
+      ...avoided.map((doubt) => phrases(doubt).before + where(doubt)),
+      ...choice.doubts.map((doubt) => phrases(doubt).after + where(doubt)),
     ])
     return {choice, text: [dateOf(choice.backup.time), ...contents].join(', ')}
   })

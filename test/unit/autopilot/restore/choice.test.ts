@@ -150,4 +150,18 @@ describe('the choice of a backup to restore', () => {
       '2 Jan, with the 40 files overwritten',
     ])
   })
+
+  it('with two losses, the question names the folders, and the loss that each backup is offered for', async () => {
+    const lost = (subject: string, day: number) => ({
+      ...attack(day),
+      subject,
+      loss: {files: 40, how: 'lost' as const},
+    })
+    const question = await judge([backup(3, [PHOTOS]), later, good], {open: [lost('/a', 1), lost('/b', 2)]})
+    expect(questionTexts(question as Question, () => 'date').options.map(({text}) => text)).to.eql([
+      'date, before the 40 files were lost in /a',
+      'date, before the 40 files were lost in /b, without the 40 lost files in /a',
+      'date, without the 40 lost files in /a, without the 40 lost files in /b',
+    ])
+  })
 })

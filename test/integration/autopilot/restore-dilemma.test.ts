@@ -78,6 +78,7 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     fs.rmSync(site.at('photos'), {recursive: true})
     const {exitCode, stdout} = await run('recover', '--from', site.at('main'), '--yes')
     expect([exitCode, diary()], stdout).to.eql([9, 'held'])
+    expect(stdout).to.contain('photos: restored from an older backup').and.not.contain('same command again')
     const words = commandsIn(stdout).find((command) => command.includes(newest))!
     expect((await run(...words.with(-1, site.at('copy')))).exitCode).to.equal(0)
     expect(diary(site.at('copy'))).to.equal('newest')

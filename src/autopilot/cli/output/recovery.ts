@@ -98,11 +98,21 @@ export function reportText(report: RecoveryReport): Prose {
       .map(({message, step}) => prose`${step}: ${message ?? 'interrupted'}`)
   const [healthy, unchecked] = [linesOf('healthy', false), linesOf('unchecked', false)]
   const keptCount = kept.length === 0 ? '' : ` Kept as they were: ${kept.length}.`
+  const failed = [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]
+  // A finished restore is never repeated, so another run would not change the choice of its backup.
+  const fixable = [
+    ...failed,
+    ...linesOf('incomplete', true),
+    ...linesOf('unhealthy'),
+    ...linesOf('open'),
+    ...unsearched,
+  ]
+  const next = fixable.length > 0 ? 'fix the causes below, then run the same command again' : 'check the restored data'
   return joinProse(
     [
-      ...(ok ? [] : ['The recovery is incomplete: fix the causes below, then run the same command again.']),
+      ...(ok ? [] : [`The recovery is incomplete: ${next}.`]),
       `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
-      ...section('Not recovered', [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]),
+      ...section('Not recovered', failed),
       ...section('Restored, but data is missing', linesOf('incomplete', false)),
       ...section('Kept, but data may be missing', linesOf('incomplete', true)),
       ...section('Not working', linesOf('unhealthy')),

@@ -115,7 +115,7 @@ export function unattendedChoice(verdict: Choice | Question): Choice {
   const doubt = `backup ${shortBackupId(selected.backup.id)} is in doubt: ${selected.doubts[0]!.message}`
   const offer = offers.findLast(({doubts}) => doubts.length === 0)
   const choice = offer ?? selected
-  const problem = offer === undefined ? doubt : `it lacks the latest changes, because the newer ${doubt}`
+  const problem = offer === undefined ? doubt : `restored from an older backup, because the newer ${doubt}`
   return {...choice, problem, warnings: [...skipped, ...choice.warnings]}
 }
 

@@ -5,6 +5,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
@@ -112,8 +113,9 @@ export async function chooseAmong(
   evidence: Evidence,
   {find, isMissingOnly}: Pick<Scope, 'isMissingOnly'> & {readonly find?: PathFinder | undefined} = {},
 ): Promise<Choice | Question> {
-  const damaged = backups.filter(({state}) => state === 'damaged')
-  const skipped = new Map(damaged.map((backup) => [backup, 'it is damaged']))
+  const future = backups.filter(({time}) => isInFuture(time, evidence.now))
+  const skipped = new Map(future.map((backup) => [backup, "its date is in the future; check this machine's clock"]))
+  for (const backup of backups) if (backup.state === 'damaged') skipped.set(backup, 'it is damaged')
   const firstFitting = async (candidates: readonly Backup[]): Promise<Backup | undefined> => {
     for (const candidate of candidates) {
       const test = evidence.failedTest(candidate)

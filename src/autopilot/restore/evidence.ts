@@ -26,6 +26,7 @@ export function evidenceFor(
   const history = [...found, ...known]
   return {
     history,
+    now: autopilot.timing.now(),
     findings,
     failedTest: isInCluster(service) ? guestTests(autopilot) : serviceTests(autopilot, service),
   }

@@ -33,6 +33,8 @@ export interface Problem {
 export interface Evidence {
   /** All backups, including damaged ones and those that do not fit the request. */
   readonly history: readonly Backup[]
+  /** In ms since 1970. */
+  readonly now: number
   /** The open findings. */
   readonly findings: readonly StoredFinding[]
   /** `isUnreadable` means that a real restore failed on the backup's data. */

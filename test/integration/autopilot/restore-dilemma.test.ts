@@ -83,4 +83,10 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     expect((await run(...words.with(-1, site.at('copy')))).exitCode).to.equal(0)
     expect(diary(site.at('copy'))).to.equal('newest')
   })
+
+  it('names a newer backup that is skipped because the clock is behind', async () => {
+    site.days = 5
+    const {stderr} = await run('restore', 'photos', '--to', site.at('copy'))
+    expect(stderr).to.contain(`skipped the newer backup ${newest}: its date is in the future`)
+  })
 })

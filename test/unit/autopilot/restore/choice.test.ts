@@ -62,7 +62,12 @@ function judge(history: Backup[], situation: Situation = {}) {
   const {failedTest = () => undefined, isMissingOnly, lacking = [], open = [], path} = situation
   const find = path === undefined ? undefined : async ({id}: Backup) => (lacking.includes(id) ? [] : [path])
   const newest = history.find(({state}) => state === 'ok')!
-  return chooseAmong(history, newest, {history, findings: open.map(fromRecord), failedTest}, {find, isMissingOnly})
+  return chooseAmong(
+    history,
+    newest,
+    {history, findings: open.map(fromRecord), failedTest, now: Infinity},
+    {find, isMissingOnly},
+  )
 }
 
 /** Returns `day1 or day2` for a question, and `day2` or `day2, exit 9` otherwise. */

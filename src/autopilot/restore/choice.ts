@@ -137,8 +137,10 @@ export async function chooseAmong(
     offered.add(await firstFitting(older.filter((other) => predates(other, doubt, evidence))))
   const offers = older.filter((other) => offered.has(other)).map((other) => describe(other, older, evidence, scope))
   if (offers.length > 0) return {selected, offers: offers.toReversed(), skipped: passedOver}
-  const unsettled = selected.doubts[0] && problemText(backup, selected.doubts[0])
-  return {...selected, warnings: [...passedOver, ...selected.warnings], problem: selected.problem ?? unsettled}
+  const noOffer = `; no readable backup from before the loss ${find ? 'has the requested path' : 'was found'}`
+  const {doubts, problem, warnings} = describe(backup, older, evidence, scope, noOffer)
+  const unsettled = doubts[0] && problemText(backup, doubts[0], noOffer)
+  return {backup, doubts, warnings: [...passedOver, ...warnings], problem: problem ?? unsettled}
 }
 
 /** Returns the backups that a verdict names, oldest first. The last is the selected one. */
@@ -147,10 +149,10 @@ export function optionsOf(verdict: Choice | Question): Choice[] {
 }
 
 /** @param older the backups that a warning may name, newest first */
-function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, scope: Scope): Choice {
+function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, scope: Scope, lossSuffix = ''): Choice {
   const doubts = doubtsAbout(backup, evidence, scope)
   const recorded = recordedProblems(backup, evidence.history, scope)
-  const warnings = [...new Set([...doubts, ...recorded].map((problem) => problemText(backup, problem)))]
+  const warnings = [...new Set([...doubts, ...recorded].map((problem) => problemText(backup, problem, lossSuffix)))]
   const notices: string[] = []
   for (const finding of evidence.findings) {
     const [hold] = finding.holds ?? []
@@ -167,8 +169,9 @@ function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, 
   return {backup, doubts, warnings, problem: missing && problemText(backup, missing)}
 }
 
-function problemText({id}: Backup, {kind, message}: Problem): string {
-  return `backup ${shortBackupId(id)} ${kind === 'loss' ? 'was made after a loss' : 'has a problem'}: ${message}`
+function problemText({id}: Backup, {kind, message}: Problem, lossSuffix = ''): string {
+  const text = kind === 'loss' ? `was made after a loss: ${message}${lossSuffix}` : `has a problem: ${message}`
+  return `backup ${shortBackupId(id)} ${text}`
 }
 
 /** Returns the usable backups before `newest` that have the same origin, one for each run, newest first. */

@@ -169,4 +169,12 @@ describe('the choice of a backup to restore', () => {
       'date, without the 40 lost files in /a, without the 40 lost files in /b',
     ])
   })
+
+  it('the warning about a loss says so if the held backup is damaged', async () => {
+    const {problem, warnings} = optionsOf(
+      await judge([encrypted, {...good, state: 'damaged'}], {open: [attack(1)]}),
+    )[0]!
+    expect(problem).to.contain('no readable backup from before the loss was found')
+    expect(warnings).to.eql([problem])
+  })
 })

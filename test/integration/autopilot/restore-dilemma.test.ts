@@ -89,4 +89,16 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     const {stderr} = await run('restore', 'photos', '--to', site.at('copy'))
     expect(stderr).to.contain(`skipped the newer backup ${newest}: its date is in the future`)
   })
+
+  it('the alert about a second loss has a command that does not ask about the first', async () => {
+    for (let index = 0; index < 40; index++) site.write(`photos/trip/${index}.jpg`, `trip ${index}`)
+    site.days = 11
+    await run('backup', 'run')
+    fs.rmSync(site.at('photos/trip'), {recursive: true})
+    site.days = 30
+    await run('backup', 'run')
+    const advised = fs.readFileSync(site.alertFile, 'utf8').match(/(?<=run: homelab autopilot )restore [^"\\\n]*/g)!
+    const {exitCode, stderr} = await run(...advised.at(-1)!.split(' '))
+    expect([exitCode, fs.existsSync(site.at('photos/trip/0.jpg'))], stderr).to.eql([0, true])
+  })
 })

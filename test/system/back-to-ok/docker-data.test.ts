@@ -233,8 +233,8 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
       await backUp()
     },
     async follow(advice) {
-      const [, before] = /homelab autopilot restore photos --before (\S+) --to /.exec(advice.text)!
-      await succeed(site, 'autopilot', 'restore', 'photos', '--before', before!, '--in-place', '--yes')
+      const [, backup] = /homelab autopilot restore photos --backup (\S+) --to /.exec(advice.text)!
+      await succeed(site, 'autopilot', 'restore', 'photos', '--backup', backup!, '--in-place', '--yes')
     },
   })
 

@@ -285,14 +285,13 @@ function missingFinding(name: string, before: Hold, context: ComponentContext): 
 }
 
 function removedNotice(name: string, before: Hold, context: ComponentContext): FindingDraft {
-  const {files, service} = context
   const reason = departureOf(name, before, context) ?? 'was removed and is no longer backed up'
   return {
     code: 'component-missing',
     subject: subjectSince(name, before),
     severity: 'notice',
     message: `${quotedPath(name)} ${reason}`,
-    advice: prose`To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
+    advice: prose`To restore the missing data, run: ${restoreCommand(context, before, context.files !== undefined)}`,
     holds: [holdOf(before)],
   }
 }

@@ -47,7 +47,7 @@ export function exclusionNotice(
       subject,
       severity: 'notice',
       message: `the exclude setting now leaves out ${counted(count, 'file')} that earlier backups contain`,
-      advice: prose`To restore the missing data, run: ${restoreCommand(context.service, backup)}`,
+      advice: prose`To restore the missing data, run: ${restoreCommand(context, backup)}`,
       holds: [holdOf(backup)],
     }
   }

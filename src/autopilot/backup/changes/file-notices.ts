@@ -84,7 +84,7 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
     subject: subjectSince(path, before),
     severity: 'notice',
     message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
-    advice: prose`Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
+    advice: prose`Check the disk. To restore the earlier contents, run: ${restoreCommand(context, before)}`,
     holds: [holdOf(before)],
     ...defined({ignore: ignoreRule(path, context)}),
   }
@@ -114,7 +114,7 @@ function lossNotice(
     subject: subjectSince(path, before),
     severity: 'notice',
     message,
-    advice: prose`To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
+    advice: prose`To get the files back, run: ${restoreCommand(context, holds[0]!, !areAllDeleted)}`,
     holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }

@@ -31,7 +31,7 @@ export function inspectIdentity({components, previous, service}: InspectionConte
     subject: subjectSince(service, previous),
     severity: 'notice',
     message: `The guest has a different ${isOtherUid ? 'uid' : 'UUID or MAC address'} than in the previous backup, so it may be a new guest`,
-    advice: prose`If data is missing, run: ${restoreCommand(service, previous, false)}`,
+    advice: prose`If data is missing, run: ${restoreCommand({earlier: [previous], service}, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
@@ -71,7 +71,7 @@ export function inspectSize(
       subject: subjectSince(service, largest),
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
-      advice: prose`If data is missing, run: ${restoreCommand(service, largest, false)}`,
+      advice: prose`If data is missing, run: ${restoreCommand({earlier, service}, largest, false)}`,
       holds: [holdOf(largest)],
     }
     return {findings: [draft], history: {baselines: []}}

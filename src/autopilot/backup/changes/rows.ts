@@ -42,7 +42,7 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
  * @returns the new notices, and the open ones whose database was not restored
  */
 export function inspectRows(context: InspectionContext, reported: readonly string[]): FindingDraft[] {
-  const {components, earlier, isSkipped, previous, service} = context
+  const {components, earlier, isSkipped, previous} = context
   const open = context.open.filter((finding) => finding.code === 'rows-lost' && !wasRestored(finding, context))
   const opened = components.flatMap((component): FindingDraft[] => {
     const {database, name} = component
@@ -58,7 +58,7 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quotedPath(name)} ${loss}`,
-        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(service, reference)}`,
+        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(context, reference)}`,
         holds: [holdOf(reference)],
         ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },

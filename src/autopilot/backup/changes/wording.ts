@@ -1,5 +1,7 @@
 import type {Hold} from '../../core/state/catalog-records.js'
 import {homelab, type Advice} from '../../../domain/text/advice.js'
+import {shortBackupId} from '../catalog/selection.js'
+import type {InspectionContext} from './context.js'
 
 const MAX_QUOTED_LENGTH = 160
 const SINCE = ' since '
@@ -24,10 +26,17 @@ export function quotedPath(path: string): string {
  * Returns the command that restores a backup that was kept because of suspected data loss. The command overwrites nothing.
  * @param toFolder false to put back missing files, or to restore a guest as a new guest
  */
-export function restoreCommand(service: string, hold: Hold, toFolder = true): Advice {
+export function restoreCommand(
+  {earlier, service}: Pick<InspectionContext, 'earlier' | 'service'>,
+  hold: Hold,
+  toFolder = true,
+): Advice {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
   const target = toFolder ? ['--to', `./${service}-${nextSecond.split('T')[0]}`] : []
-  return homelab`autopilot restore ${service} --before ${nextSecond} ${target}`
+  const held = earlier.find(({run}) => run === hold.run)
+  // Only an ID settles the doubts that an earlier loss casts on this backup.
+  const choice = held === undefined ? ['--before', nextSecond] : ['--backup', shortBackupId(held.id)]
+  return homelab`autopilot restore ${service} ${choice} ${target}`
 }
 
 /**

@@ -71,7 +71,9 @@ for (const hasChecksums of [true, false]) {
       service.remove(service.below('/srv/2019'))
       service.nights(1, () => service.fill('/srv/2019', 500, 100))
       expect(messages(service)).to.deep.equal(['/srv/2019 lost 20 of 20 files, such as img0.jpg'])
-      expect(String(service.open[0]?.advice)).to.match(/autopilot restore app --before 2027-01-02T03:30:01Z$/)
+      expect(String(service.open[0]?.advice)).to.match(
+        new RegExp(`restore app --backup ${service.open[0]!.holds![0]!.run}$`),
+      )
     })
 
     it('many wiped folders are reported once, at their parent', () => {

@@ -70,8 +70,8 @@ export function treeNotice(
   return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, loss, holds: []} : {...notice, loss}
 }
 
-export function vitalNotice({path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {
-  return lossNotice(path, `${quotedPath(path)} ${what}`, before, [before], context)
+export function vitalNotice({loss, path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {
+  return {...lossNotice(path, `${quotedPath(path)} ${what}`, before, [before], context), ...defined({loss})}
 }
 
 /** Returns the notice for files whose contents changed, although their size and modification time did not. */

@@ -26,6 +26,7 @@ export interface VitalLoss {
   readonly path: string
   /** What happened to the path, such as `was deleted`. */
   readonly what: string
+  readonly loss?: {readonly files: number; readonly how: 'lost'}
 }
 
 /**
@@ -77,7 +78,11 @@ export function vitalLosses(
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
     const mainFile = goneHere.find(({file}) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
     if (lost * 2 > all.length && all.length > 1)
-      folders.push({path: root, what: `lost ${lost} of ${counted(all.length, 'file')}`})
+      folders.push({
+        path: root,
+        what: `lost ${lost} of ${counted(all.length, 'file')}`,
+        loss: {files: lost, how: 'lost'},
+      })
     else if (lost * 2 > all.length) vital.add(goneHere[0]!)
     else if (mainFile !== undefined) vital.add(mainFile)
   }

@@ -1,8 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
-import type {$ZodIssue} from 'zod/v4/core'
 
 import type {Violation} from '../../config/format/cross-checks.js'
-import {violationsOf, valueAt, type Vocabulary} from '../../config/format/violations.js'
+import type {Vocabulary} from '../../config/format/violations.js'
 import {keysAt} from '../../config/format/known-keys.js'
 import {checkValue, readValues, type LocatedValue} from '../../config/format/parse-checked.js'
 import type {ConfigProblem} from '../../config/problem.js'
@@ -30,15 +29,20 @@ export class DocumentParser {
     if (format.isErr()) return err([located.locate(format.error)])
     const schema = schemaOf(format.value)
     const document = located.value as Document
-    const vocabulary: Vocabulary = {knownKeys: (path) => keysAt(schema, path), remedyAt: () => undefined}
-    const explain = (issue: $ZodIssue) => explainIssue(issue, document, vocabulary, format.value)
+    const vocabulary: Vocabulary = {
+      knownKeys: (path) => keysAt(schema, path),
+      remedyAt: () => undefined,
+      unknownKey: (key, path) => unknownKey(key, keysAt(schema, path), path.length === 0 ? format.value.secrets : {}),
+      hasRemedyMessages: true,
+      quotesValues: true,
+    }
     const crossChecks = () => (schema.safeParse(document).success ? mistakesIn(format.value, document) : [])
     const locate = (path: readonly string[]) => {
       const {column, file, line} = located.locate({path, message: '', remedy: ''})
       return defined({file, line, column})
     }
 
-    return checkValue(located, {...vocabulary, schema, explain, crossChecks}).map(() =>
+    return checkValue(located, {...vocabulary, schema, crossChecks}).map(() =>
       (format.value.expand?.(document) ?? [document]).flatMap((single) => desiredFrom(format.value, single, locate)),
     )
   }
@@ -80,63 +84,11 @@ export function kindRemedy(word: string): string {
 /** Names from other tools and from the API, whose closest spelling is a key with another meaning. */
 const FOREIGN_KEYS = dictionary<string>({cpus: 'cores', ram: 'memory', proto: 'protocol', type: 'direction'})
 
-const TYPE_NAMES = new Map([
-  ['array', 'a list'],
-  ['boolean', 'true or false'],
-  ['object', 'a map'],
-  ['record', 'a map'],
-  ['string', 'a single value'],
-])
-
-/**
- * Explains a schema issue. Unlike config files, resource files hold no secrets under known keys, so the violations can
- * quote a wrong value.
- */
-function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabulary, format: Format): Violation[] {
-  const {path} = issue
-  const value = valueAt(document, path)
-  const invalid = (remedy: string): Violation[] => [
-    {
-      path,
-      message: typeof value === 'object' && value !== null ? 'is not valid' : `${JSON.stringify(value)} is not valid`,
-      remedy,
-    },
-  ]
-  if (issue.code === 'unrecognized_keys') {
-    return violationsOf(issue, document, vocabulary).map((violation) => {
-      const key = String(violation.path.at(-1))
-      const isSecret = path.length === 0 && Object.hasOwn(format.secrets ?? {}, key)
-      if (isSecret) return {...violation, message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
-      const known = vocabulary.knownKeys(path)
-      const meant = known.find((name) => name === FOREIGN_KEYS[key]) ?? closest(key, known)
-      if (meant !== undefined) return {...violation, remedy: `did you mean ${meant}?`}
-      const others = known.includes('options') ? '; other API settings go under options' : ''
-      return {...violation, remedy: `use one of ${known.join(', ')}${others}`}
-    })
-  }
-
-  if (value === undefined) return violationsOf(issue, document, vocabulary)
-  if (issue.code === 'custom') return invalid(issue.message)
-  if (issue.code === 'invalid_key')
-    return [{path, message: 'is not a valid key', remedy: issue.issues[0]?.message ?? 'remove it'}]
-  if (issue.code === 'invalid_value') return invalid(`use one of ${issue.values.map(String).join(', ')}`)
-  if (issue.code !== 'invalid_union' && issue.code !== 'invalid_type') return violationsOf(issue, document, vocabulary)
-
-  // The alternative that has the right type explains the mistake best.
-  const alternatives = issue.code === 'invalid_union' ? issue.errors : [[{...issue, path: []}]]
-  const fitting = alternatives.find((issues) => expectedTypes(issues).length === 0)
-  if (fitting !== undefined)
-    return fitting.flatMap((inner) =>
-      explainIssue({...inner, path: [...path, ...inner.path]}, document, vocabulary, format),
-    )
-  const expected = alternatives.flatMap(expectedTypes).map((type) => TYPE_NAMES.get(type) ?? type)
-  return invalid(`write ${[...new Set(expected)].join(' or ')}`)
-}
-
-/** The types that an alternative expects, or nothing if the value has one of them. */
-function expectedTypes([issue]: readonly $ZodIssue[]): string[] {
-  if (issue === undefined || issue.path.length > 0) return []
-  if (issue.code === 'invalid_type') return [issue.expected]
-  const inner = issue.code === 'invalid_union' ? issue.errors.map(expectedTypes) : [[]]
-  return inner.some((types) => types.length === 0) ? [] : inner.flat()
+function unknownKey(key: string, known: readonly string[], secrets: object = {}): Omit<Violation, 'path'> {
+  if (Object.hasOwn(secrets, key)) return {message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
+  const message = 'is not a known key'
+  const meant = known.find((name) => name === FOREIGN_KEYS[key]) ?? closest(key, known)
+  if (meant !== undefined) return {message, remedy: `did you mean ${meant}?`}
+  const others = known.includes('options') ? '; other API settings go under options' : ''
+  return {message, remedy: `use one of ${known.join(', ')}${others}`}
 }

@@ -12,7 +12,6 @@ import {
   type Document,
 } from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
-import type {$ZodIssue} from 'zod/v4/core'
 
 import {violationsOf, type Vocabulary} from './violations.js'
 import type {Violation} from './cross-checks.js'
@@ -25,8 +24,6 @@ interface TextForm<T> extends Vocabulary {
   readonly exactNumbers?: boolean
   /** Additional checks; must accept invalid values too. */
   readonly crossChecks?: (value: unknown) => Violation[]
-  /** Replaces the standard violations for an issue, unless it returns undefined. */
-  readonly explain?: (issue: $ZodIssue, value: unknown) => Violation[] | undefined
 }
 
 /** Parses and validates YAML or JSON. An empty text is an empty map. Fails with all problems and their positions. */
@@ -116,9 +113,7 @@ export function readValues(
 export function checkValue<T>({locate, value}: LocatedValue, form: TextForm<T>): Result<T, ConfigProblem[]> {
   const checked = form.schema.safeParse(value)
   const violations = [
-    ...(checked.error?.issues ?? []).flatMap(
-      (issue) => form.explain?.(issue, value) ?? violationsOf(issue, value, form),
-    ),
+    ...(checked.error?.issues ?? []).flatMap((issue) => violationsOf(issue, value, form)),
     ...(form.crossChecks?.(value) ?? []),
   ]
   if (checked.success && violations.length === 0) return ok(checked.data)

@@ -8,48 +8,59 @@ import type {Violation} from './cross-checks.js'
 export interface Vocabulary {
   /** The allowed keys at a path, for "did you mean". */
   readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
-  /**
-   * Returns the hint on how to write the value at a path, if it has several forms. If undefined, the value can be a
-   * string or a list of strings.
-   */
+  /** Returns the hint on how to write the value at a path. If undefined, the hint is derived from the schema. */
   readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
   /** Returns what to do instead, if the key at a path was removed from the format. */
   readonly replacementAt?: (path: readonly PropertyKey[]) => string | undefined
+  /** Replaces the standard explanation of an unknown key in the map at a path. */
+  readonly unknownKey?: (key: string, path: readonly PropertyKey[]) => Omit<Violation, 'path'>
+  /** True if the messages of the schema's own checks are hints for the user. */
+  readonly hasRemedyMessages?: boolean
+  /** True if known keys hold no secrets, so that a wrong value can be quoted. */
+  readonly quotesValues?: boolean
 }
 
-/** Explains an issue of zod. Never includes the value, which may be a secret. */
+/** Explains an issue of zod. Includes the value, which may be a secret, only with `quotesValues`. */
 export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Violation[] {
-  const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a string or a list of strings'
-  const path = issue.path
-  if (issue.code !== 'unrecognized_keys' && valueAt(root, path) === undefined) {
-    return [{path, message: 'is missing', remedy: 'add it'}]
-  }
+  const {path} = issue
+  if (issue.code === 'unrecognized_keys')
+    return issue.keys.map((key) => ({
+      path: [...path, key],
+      ...(form.unknownKey?.(key, path) ?? unknownKey(key, path, form)),
+    }))
+
+  const value = valueAt(root, path)
+  if (value === undefined) return [{path, message: 'is missing', remedy: 'add it'}]
+  const isQuoted = form.quotesValues === true && (typeof value !== 'object' || value === null)
+  const invalid = (remedy = 'see the reference for its format'): Violation[] => [
+    {
+      path,
+      message: isQuoted ? `${JSON.stringify(value)} is not valid` : 'is not valid',
+      remedy: form.remedyAt(path) ?? remedy,
+    },
+  ]
 
   switch (issue.code) {
-    case 'unrecognized_keys':
-      return issue.keys.map((key) => {
-        const remedy = form.replacementAt?.([...path, key])
-        if (remedy !== undefined) return {path: [...path, key], message: 'is no longer supported', remedy}
-        const known = form.knownKeys(path)
-        const near = closest(key, known)
-        return {
-          path: [...path, key],
-          message: 'is not a known key',
-          remedy: near === undefined ? `known keys: ${known.join(', ')}` : `did you mean ${near}?`,
-        }
-      })
-
     case 'invalid_type': {
       const what = NAMES[issue.expected] ?? issue.expected
-      return [{path, message: `is not ${what}`, remedy: `write ${what}`}]
+      return isQuoted ? invalid(`write ${what}`) : [{path, message: `is not ${what}`, remedy: `write ${what}`}]
+    }
+
+    case 'invalid_value':
+      return invalid(`use one of ${issue.values.map(String).join(', ')}`)
+
+    case 'invalid_key': {
+      const remedy = form.hasRemedyMessages ? issue.issues[0]?.message : form.remedyAt(path)
+      return [{path, message: 'is not a valid key', remedy: remedy ?? 'rename it or remove it'}]
     }
 
     case 'invalid_union': {
-      // If only one alternative accepts the type of the value, its errors say more than "is not valid".
-      const [matching, ...others] = issue.errors.filter((errors) => errors.some((inner) => inner.path.length > 0))
-      if (matching === undefined || others.length > 0)
-        return [{path, message: 'is not valid', remedy: severalForms(path)}]
-      return matching.flatMap((inner) => violationsOf({...inner, path: [...path, ...inner.path]}, root, form))
+      // An alternative that accepts the type of the value explains the mistake best.
+      const fitting = issue.errors.find((issues) => expectedForms(issues).length === 0)
+      if (fitting !== undefined)
+        return fitting.flatMap((inner) => violationsOf({...inner, path: [...path, ...inner.path]}, root, form))
+      const forms = new Set(issue.errors.flatMap(expectedForms))
+      return invalid(forms.size === 0 ? undefined : `write ${[...forms].join(' or ')}`)
     }
 
     case 'too_small': {
@@ -63,9 +74,33 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
       ]
     }
 
+    case 'too_big':
+      return invalid(typeof value === 'number' ? `use ${issue.maximum} or less` : 'shorten it')
+
     default:
-      return [{path, message: 'is not valid', remedy: severalForms(path)}]
+      return invalid(issue.code === 'custom' && form.hasRemedyMessages ? issue.message : undefined)
   }
+}
+
+function unknownKey(key: string, path: readonly PropertyKey[], form: Vocabulary): Omit<Violation, 'path'> {
+  const remedy = form.replacementAt?.([...path, key])
+  if (remedy !== undefined) return {message: 'is no longer supported', remedy}
+  const known = form.knownKeys(path)
+  const near = closest(key, known)
+  return {
+    message: 'is not a known key',
+    remedy: near === undefined ? `known keys: ${known.join(', ')}` : `did you mean ${near}?`,
+  }
+}
+
+/** The types or words that an alternative of a union expects, or nothing if the value is one of them. */
+function expectedForms([issue]: readonly $ZodIssue[]): string[] {
+  if (issue === undefined || issue.path.length > 0) return []
+  if (issue.code === 'invalid_type') return [NAMES[issue.expected] ?? issue.expected]
+  if (issue.code === 'invalid_value') return issue.values.map(String)
+  if (issue.code !== 'invalid_union') return []
+  const inner = issue.errors.map(expectedForms)
+  return inner.some((forms) => forms.length === 0) ? [] : inner.flat()
 }
 
 export function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
@@ -77,6 +112,7 @@ export function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
 
 const NAMES = dictionary<string>({
   array: 'a list',
+  boolean: 'true or false',
   int: 'a whole number',
   number: 'a whole number',
   object: 'a map of keys',

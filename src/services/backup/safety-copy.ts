@@ -5,7 +5,7 @@ import {nameOf, guestLabel, type Guest, type GuestType} from '../../domain/guest
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {formatSize} from '../../domain/text/size.js'
 import {groupBy} from '../../domain/group-by.js'
@@ -112,11 +112,11 @@ export class SafetyCopies extends Service {
     const removed = await this.changes
       .protect(copy, false)
       .andThen((unprotected) => this.changes.delete(unprotected, waitOptions))
-    const left = removed.isOk() ? '' : `. Delete this backup, or GUEST@latest will refer to it: ${copy.volume}`
+    const left = removed.isOk() ? '' : `. Delete this backup, or GUEST@latest may refer to it: ${copy.volume}`
     return err(
       withoutCopy(target, restored, {
         ...marked.error,
-        message: `storage ${copy.storage} does not keep notes, which mark safety copies (${marked.error.message})${left}`,
+        message: `its notes on ${copy.storage}, which mark it as a safety copy, could not be confirmed (${marked.error.message})${left}`,
       }),
     )
   }
@@ -152,10 +152,13 @@ function dataBytes(disk: DiskLine, volumes: readonly Volume[]): number {
 
 function withoutCopy(target: Guest, {volume}: Backup, failed: Failure): Failure {
   if (failed.kind === 'interrupted') return {...failed, message: 'interrupted; nothing was restored'}
+  const message = `nothing was restored: the safety copy of ${guestLabel(target)} failed: ${failed.message}`
+  // A missing response says nothing about the storage, so it is no reason to give up the safety copy.
+  if (isOutcomeUnknown(failed) && failed.kind !== 'timeout') return {...failed, message}
   const command = homelab`proxmox backup restore ${volume} --in-place --stop --no-safety-copy`
   return {
     ...failed,
-    message: `nothing was restored: the safety copy of ${guestLabel(target)} failed: ${failed.message}`,
+    message,
     hint: sentences(failed.hint, prose`To restore without a safety copy, which cannot be undone: ${command}`),
   }
 }

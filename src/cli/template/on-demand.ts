@@ -15,6 +15,7 @@ import {knownImages} from './known-images.js'
 import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
 import {closest} from '../../domain/text/suggest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {withRepeatHint} from '../../domain/create/unfinished.js'
 
 /** The JSON output of `vm create` if it only shows the build of its template. */
 export type TemplateBuildOutput = ChangeOutput<TemplatePreview, BuiltTemplate>
@@ -79,7 +80,9 @@ export async function buildMissingTemplate(
     for (const warning of build.warnings) await command.warning(warning)
     command.progress.showElapsed()
     command.progress.start(`build ${name}`)
-    return build.apply(command.waitOptions(flags))
+    return build
+      .apply(command.waitOptions(flags))
+      .mapErr((failed) => (failed.hint === undefined ? withRepeatHint(failed) : failed))
   })
   // Another command may have won the race for the name. It uses the same image, so that is deleted only afterwards.
   const mayHaveLost = made.isErr() && made.error.kind !== 'rollback-failed' && !command.signal.aborted

@@ -65,6 +65,12 @@ export function finishHint(guest: GuestOnNode & {readonly status?: string}): Pro
   return prose`To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
+/** Adds how to go on after Ctrl-C or a timeout in a step before the guest exists, such as a download. */
+export function withRepeatHint(failed: Failure): Failure {
+  if (failed.kind !== 'interrupted' && failed.kind !== 'timeout') return failed
+  return {...failed, hint: sentences(failed.hint, 'To finish the creation, run the command again')}
+}
+
 /** Tells the user how to start over with a guest whose first boot has failed. */
 export function recreateHint({type, vmid}: GuestOnNode): Prose {
   if (type === 'lxc')

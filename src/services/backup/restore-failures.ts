@@ -54,7 +54,7 @@ export async function withLeftovers(
 }
 
 /** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
-export function withStartHint(failed: Failure, {type, vmid}: Guest): Failure {
+export function withStartHint(failed: Failure, {type, vmid}: Pick<Guest, 'type' | 'vmid'>): Failure {
   const noun = guestNoun(type)
   const start = homelab`proxmox ${topicOf(type)} start ${vmid}`
   const hint =

@@ -150,6 +150,10 @@ export class BackupRestoreService extends Service {
     const made = await this.creations.submit(creation, waitOptions)
     if (made.isErr()) {
       recordDamage(this.pve, prepared, made.error, waitOptions)
+      const pendingVmid = made.error.details?.['vmid']
+      const isRunning = made.error.upid !== undefined && isTaskStillRunning(made.error)
+      if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number')
+        return err(withStartHint(made.error, {type, vmid: pendingVmid}))
       return err(await withLeftovers(this.pve, made.error, type, node))
     }
 
@@ -327,7 +331,11 @@ export class BackupRestoreService extends Service {
     const {backup, kind, node, placement, plan, type} = prepared
     const guest: Guest = {vmid, name: plan.name, type, node, status: 'stopped', template: false, tags: []}
     const read = await this.pve.service(RestoreCompletion).complete(prepared, guest, waitOptions)
-    if (read.isErr()) return err({...read.error, upid: task.upid})
+    if (read.isErr()) {
+      const failed = {...read.error, upid: task.upid}
+      return err(start && canStart(prepared) && !hasFilledPool(failed) ? withStartHint(failed, guest) : failed)
+    }
+
     const {config} = read.value
     const differences = restoreDifferences(type, kind, plan, config)
     const warnings = [...prepared.warnings, ...read.value.warnings]
@@ -386,6 +394,11 @@ export class BackupRestoreService extends Service {
       }),
     })
   }
+}
+
+/** False if the restore task starts the guest itself, or if a restore test must isolate it first. */
+function canStart({request}: PreparedRestore): boolean {
+  return !request.live && request.isIsolatedLater !== true
 }
 
 function unlessEmpty<T>(items: readonly T[]): readonly T[] | undefined {

@@ -1,7 +1,7 @@
 import {err, errAsync, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {nameWarnings} from '../../domain/create/names.js'
-import {adoptsVolume} from '../../domain/create/unfinished.js'
+import {adoptsVolume, finishHint, withRepeatHint} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {userDataWarnings} from '../../domain/guest-config/user-data-warnings.js'
@@ -29,14 +29,14 @@ import {findTemplateSource} from './from-template.js'
 import type {CreationSource, GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
 import {NameClaim} from './name-claim.js'
 import {nativeCommands} from './native.js'
-import {createdReport, previewOf, type CreatedGuest, type GuestPreview} from './report.js'
+import {createdReport, laterSteps, previewOf, type CreatedGuest, type GuestPreview} from './report.js'
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {cloneTask, createTask, NewGuestService, type RunningCreation} from './submit.js'
 import {planRootOptions} from './root-options.js'
 import {checkScriptRoute} from './setup-script.js'
 import {importTargets} from '../../domain/device/disks.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, inSequence, prose, sentences} from '../../domain/text/advice.js'
 import type {TaskWrites} from '../storage/pool-guard.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
@@ -204,7 +204,7 @@ export function cloneOrCreate(
       : createTask(pve, {...common, type, parameters: creation.parameters, writes: writesOf(guest)}, node)
   const pending = removingOnFailure(pve, guest, options, async () => {
     const downloads = (await guest.fetchSource?.(options)) ?? ok([])
-    if (downloads.isErr()) return err(downloads.error)
+    if (downloads.isErr()) return err(withRepeatHint(downloads.error))
     const started = await pve.service(NewGuestService).start(task, options)
     return started.map((running) => ({guest, running, downloads: downloads.value}))
   })
@@ -284,12 +284,37 @@ function needsMarker({marker, request, setup}: PlacedGuest): boolean {
   return marker !== undefined && (hasSteps(setup) || setup.migration !== undefined || request.start)
 }
 
+/** Adds how to finish a guest if the command ends before its creation task, which leaves the later steps undone. */
+function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
+  const {name, node, request, type} = guest
+  const vmid = failed.details?.['vmid']
+  // After a handover, the caller finishes the guest.
+  if (!isTaskStillRunning(failed) || typeof vmid !== 'number' || request.handover !== undefined) return failed
+  const steps = laterSteps(guest)
+  if (steps.length === 0 && !needsMarker(guest)) return failed
+  // Without a task, the VMID may belong to another client's guest, so no command may name it.
+  if (failed.upid === undefined) return withRepeatHint(failed)
+
+  const message = `${failed.message}; ${name} stays unfinished when the task ends`
+  if (needsMarker(guest) && request.allowDuplicate !== true)
+    return {...failed, message, hint: sentences(failed.hint, finishHint({node, type, vmid}))}
+  const wait = homelab`proxmox task wait ${failed.upid}`
+  const hint =
+    request.start && steps.length === 1
+      ? prose`To finish it: ${inSequence(wait, homelab`proxmox ${topicOf(type)} start ${vmid}`)}`
+      : prose`Finish the remaining steps yourself (${steps.join('; ')}) after the task: ${wait}`
+  return {...failed, message, hint}
+}
+
 function freshGuest({creation, name, node, setup, type}: PlacedGuest, vmid: number): FreshGuest {
   const smbios = creation.kind === 'create' ? creation.parameters['smbios1']?.toString() : undefined
   return {vmid, name, type, node: setup.migration?.from ?? node, made: creation.kind, ...defined({smbios})}
 }
 
-/** Runs a step. With `--rm-on-failure`, the guest is removed if the step ends while its task is still running. */
+/**
+ * Runs a step. With `--rm-on-failure`, the guest is removed if the step ends while its task is still running.
+ * Otherwise the failure says how to finish it.
+ */
 function removingOnFailure<T>(
   pve: Pve,
   guest: PlacedGuest,
@@ -297,7 +322,8 @@ function removingOnFailure<T>(
   step: () => Promise<Result<T, Failure>>,
 ): ResultAsync<T, Failure> {
   const {creation, name, node, request, type} = guest
-  if (!request.removeOnFailure || options.detach === true) return new ResultAsync(step())
+  if (!request.removeOnFailure || options.detach === true)
+    return new ResultAsync(step()).mapErr((failed) => withFinishHint(failed, guest))
   const leave = options.onCritical?.(
     prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
   )

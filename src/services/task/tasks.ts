@@ -82,6 +82,9 @@ export class TaskService extends Service {
         if (waitFailure?.kind === 'interrupted') return err(waitFailure)
         const status = await this.taskList.status(upid)
         reportAnswer(waitOptions, upidText, status)
+        // Ctrl-C during a poll must give the same advice as between two polls.
+        if (status.isErr() && status.error.kind === 'interrupted')
+          return err(checkDeadline(waitOptions, this.clock, what, upidText) ?? {...status.error, upid: upidText})
         if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) return err({...status.error, upid: upidText})
         const lost = await onPoll?.(status.isErr())
         if (lost !== undefined || (status.isOk() && !status.value.running)) waitOptions.onTask?.(undefined)

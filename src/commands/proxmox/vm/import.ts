@@ -24,6 +24,7 @@ import {VmImportService, type VmImportRequest} from '../../../services/import/im
 import {ImportSourceService} from '../../../services/import/sources.js'
 import {OvaTransferService, type RemoteOva, type TransferPlan} from '../../../services/import/transfer.js'
 import {listingWarning} from '../../../domain/cluster/stalled.js'
+import {withRepeatHint} from '../../../domain/create/unfinished.js'
 
 const QUESTION = 'Import this VM?'
 /** The prompts are loaded only on a terminal. */
@@ -114,7 +115,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       // A script without --yes fails now, and not after a long transfer.
       if (!this.prompt.possible) await confirm(this, QUESTION, flags)
       this.progress.start(`${action} ${volume}`)
-      await this.unwrap(plan.apply(applyOptions(this, flags)))
+      await this.unwrap(plan.apply(applyOptions(this, flags)).mapErr(withRepeatHint))
       this.progress.stop()
       const removal = homelab`proxmox image delete ${volume} --node ${node}`
       this.note(prose`stored the OVA file on ${node}; to delete it after the import: ${removal}`)

@@ -5,6 +5,8 @@ import {formatDuration} from '../domain/time/duration.js'
 import {fanOut, targetResult, type TargetResult} from '../services/operation/fan-out.js'
 import type {BaseCommand} from './base-command.js'
 import {failedText, resultsOf, showResults, type Results} from './output/results.js'
+import {withWorkDone} from './work-done.js'
+import {withWorkLog} from '../repositories/work-log.js'
 
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import type {TaskReport} from '../domain/task/task.js'
@@ -86,6 +88,8 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
   refused?(failed: Failure, target: T): Prose
   /** @param seconds from the start of the command until this target was done */
   done(result: D, seconds: number): Prose
+  /** A command that shows the result. It is suggested if a read fails after a write. */
+  check?(preview: P, target: T): Prose
   /** Shown while the change is made: `download debian-13.iso`. */
   readonly progress?: string
   /** Question before the change is made: `Delete this file?`, or a function that asks. */
@@ -233,8 +237,17 @@ class Change<T, P extends object, D extends TaskResult> {
     const plan = known ?? (await this.plan(target))
     if (known === undefined) await this.warn(plan)
     return plan
-      .asyncAndThen((value) => value.apply(applyOptions(this.command, this.flags)))
+      .asyncAndThen((value) => this.apply(value, target))
       .andTee((done) => this.#seconds.set(done, this.command.elapsedSeconds))
+  }
+
+  private apply(plan: Plan<P, D>, target: T): ResultAsync<D, Failure> {
+    const {command, flags, text} = this
+    return withWorkLog((log) =>
+      plan
+        .apply(applyOptions(command, flags))
+        .mapErr((failed) => withWorkDone(failed, log, text.check?.(plan.preview, target))),
+    )
   }
 
   private doneText(done: D): Prose {

@@ -16,6 +16,7 @@ import type {Connection} from '../proxmox/connection.js'
 import type {Method} from '../proxmox/request-error.js'
 import {parameterErrors, parameterType, reasonOf} from './parameter-errors.js'
 import {requestFailure} from './reply.js'
+import {logWrite} from './work-log.js'
 
 /** An existing entry. */
 export interface FoundEntry {
@@ -167,7 +168,10 @@ export class EntryRepository {
   }
 
   private send(what: string, request: EntryRequest): ResultAsync<unknown, Failure> {
-    return this.reply(what, request).map(({data}) => data)
+    return this.reply(what, request).map(({data}) => {
+      if (request.method !== 'get') logWrite(what, data)
+      return data
+    })
   }
 
   private reply(what: string, {method, parameters, path}: EntryRequest) {

@@ -3,6 +3,8 @@ import * as z from 'zod/mini'
 import {failure, type Failure} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
 import {isRecord} from '../domain/unknown-value.js'
+import {RequestError} from '../proxmox/request-error.js'
+import {logWrite, workLog} from './work-log.js'
 
 /**
  * Parses a number in a response (docs/proxmox/api.md, "Values in answers"). Like the other parsers here, returns
@@ -86,13 +88,25 @@ export function requestTask(what: string, send: () => Promise<unknown>): ResultA
 
 /** Sends a request whose response has no useful data. */
 export function requestChange(what: string, send: () => Promise<unknown>): ResultAsync<void, Failure> {
-  return requestAndParse(what, send, z.unknown()).map(() => undefined)
+  return requestAndParse(what, send, z.unknown()).map((data) => logWrite(what, data))
+}
+
+/** Sends a write that the server may carry out at once, or in a task. Returns the UPID in the second case. */
+export function requestChangeOrTask(
+  what: string,
+  send: () => Promise<unknown>,
+): ResultAsync<string | undefined, Failure> {
+  return requestAndParse(what, send, z.nullish(upidText))
+    .andTee((upid) => logWrite(what, upid))
+    .map((upid) => upid ?? undefined)
 }
 
 /** Converts a request error to a failure. The error rules are loaded lazily, because most commands never need them. */
 export async function requestFailure(error: unknown, what: string): Promise<Failure> {
   const {failureFromRequest} = await import('./failure-from-request.js')
   const failed = failureFromRequest(error, {what})
+  const isRead = error instanceof RequestError && error.method === 'get'
+  if (isRead && failed.kind !== 'interrupted') workLog()?.failedReads.push(failed)
   if (failed.kind !== 'invalid-parameter') return failed
   const {typoHint} = await import('./typo-hint.js')
   const suggestion = typoHint(error)

@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 import type {Result} from 'neverthrow'
-import {nameOf, guestOnNode, guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, guestOnNode, nameOf, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
 import {
@@ -18,7 +18,7 @@ import type {FlagValues} from '../list-command.js'
 import type {Results} from '../output/results.js'
 
 import type {Failure} from '../../domain/failure.js'
-import type {Prose} from '../../domain/text/advice.js'
+import {homelab, type Prose} from '../../domain/text/advice.js'
 import type {Typed} from '../ask-missing.js'
 import type {Question} from '../terminal/questions.js'
 import type {Plan} from '../../services/operation/plan.js'
@@ -56,6 +56,8 @@ export interface GuestAction<Preview extends object, Change extends GuestChange>
   readonly verb: string
   /** Past participle for the results, e.g. `stopped`. */
   readonly past: string
+  /** A command that shows the result. Default: `vm show` or `lxc show`. */
+  readonly check?: (guest: Guest) => Prose
 }
 
 /**
@@ -81,7 +83,7 @@ export async function selectGuests(
 export async function changeGuests<Preview extends object, Change extends GuestChange>(
   command: BaseCommand,
   flags: ChangeFlags,
-  {done, past, planned, question, row, verb, ...change}: GuestAction<Preview, Change>,
+  {check, done, past, planned, question, row, verb, ...change}: GuestAction<Preview, Change>,
 ): Promise<ChangeOutput<Preview, Change>> {
   const about = (guest: Guest) => ({action: verb, ...guestOnNode(guest), status: guest.status})
   return runChanges<Guest, Preview, Change>(command, {...change, nameOf, about}, flags, {
@@ -89,6 +91,7 @@ export async function changeGuests<Preview extends object, Change extends GuestC
     refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
     done,
     row,
+    check: (_preview, guest) => check?.(guest) ?? homelab`proxmox ${topicOf(guest.type)} show ${guest.vmid}`,
     summary: (results, started) => summaryLine(results, started, past),
     ...(change.several && {progress: verbInProse(verb)}),
     ...(question !== undefined && {question}),
@@ -175,6 +178,8 @@ export abstract class GuestActionCommand<
     await this.prepare(guests, flags)
     const asks = this.ask === 'always' || (this.ask === 'selection' && selection)
     return changeGuests<Preview, Change>(this, flags, {
+      // Unlike `show`, this also works after a deletion.
+      check: ({type}) => homelab`proxmox ${topicOf(type)} list`,
       verb: this.verb,
       past: this.past,
       targets: guests,

@@ -3,6 +3,7 @@ import type {ChangedJob, JobGuest, JobPreview, JobView} from '../../services/job
 import type {ChangeText} from '../change.js'
 import type {Column} from '../output/columns.js'
 import {asTime} from '../output/human.js'
+import {homelab} from '../../domain/text/advice.js'
 
 export const jobColumns: readonly Column<JobView>[] = [
   {key: 'id', header: 'ID', whole: true},
@@ -60,6 +61,7 @@ export function jobText(verb: 'change' | 'create'): ChangeText<JobPreview, Chang
       const runs = nextRuns.length === 0 ? [] : [`  next runs: ${nextRuns.map((at) => asTime(at)).join(', ')}`]
       return [`would ${verb} job ${id}:`, ...changeLines(changes), ...runs].join('\n')
     },
+    check: ({id}) => homelab`proxmox job show ${id}`,
     done({changed, changes, enabled, id, nextRunAt}) {
       if (!changed) return `job ${id}: no changes`
       const runs = nextRunAt === undefined || !enabled ? [] : [`  next run: ${asTime(nextRunAt)}`]

@@ -79,7 +79,10 @@ export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] 
 export function failedText({error, target}: {readonly error: Failure; readonly target: string}): Prose {
   const line = withTarget(target, error)
   const more = error.upid === undefined ? undefined : (error.hint ?? `task: ${error.upid}`)
-  const needsHint = error.details?.reason === 'privilege-missing' || error.details?.['logFile'] !== undefined
+  const needsHint =
+    error.details?.reason === 'privilege-missing' ||
+    error.details?.['logFile'] !== undefined ||
+    error.details?.['completed'] !== undefined
   const hint = needsHint ? error.hint : undefined
   return joinProse([line, more ?? hint], '\n  ')
 }

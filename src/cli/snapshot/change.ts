@@ -4,6 +4,7 @@ import type {GuestChange} from '../../services/lookup/guests.js'
 import type {BaseCommand} from '../base-command.js'
 import type {ChangeFlags, ChangeOutput} from '../change.js'
 import {changeGuests, type GuestAction} from '../guest/action-command.js'
+import {homelab} from '../../domain/text/advice.js'
 
 export const guestsAndSnapshot = {
   name: Args.string({description: 'Guest name or VMID, followed by the snapshot name.', required: false}),
@@ -22,7 +23,11 @@ export async function changeSnapshots<Preview extends object, Change extends Gue
   action: GuestAction<Preview, Change>,
 ): Promise<SnapshotOutput<Preview, Change>> {
   if (action.targets.length === 0) command.note('no guests found')
-  const output: ChangeOutput<unknown, GuestChange> = await changeGuests(command, flags, {...action, row: aboutSnapshot})
+  const output: ChangeOutput<unknown, GuestChange> = await changeGuests(command, flags, {
+    ...action,
+    row: aboutSnapshot,
+    check: ({vmid}) => homelab`proxmox snapshot list ${vmid}`,
+  })
   const renamed = 'results' in output ? {...output, results: output.results.map(aboutSnapshot)} : aboutSnapshot(output)
   return renamed as SnapshotOutput<Preview, Change>
 }

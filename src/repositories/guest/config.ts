@@ -6,9 +6,9 @@ import {
   asText,
   requestAndParse,
   requestChange,
+  requestChangeOrTask,
   requestRows,
   requestTask,
-  upidText,
   type Fields,
 } from '../reply.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
@@ -81,9 +81,7 @@ export class ConfigRepository extends GuestApi {
   ): ResultAsync<string | undefined, Failure> {
     const params = revealed(values) as Record<string, never>
     const {config} = this.at(guest)
-    return requestAndParse(what, () => (inTask ? config.$post(params) : config.$put(params)), z.nullish(upidText)).map(
-      (upid) => upid ?? undefined,
-    )
+    return requestChangeOrTask(what, () => (inTask ? config.$post(params) : config.$put(params)))
   }
 
   /** The values on a VM's cloud-init drive, and those after it is regenerated. Network settings are not included. */
@@ -118,11 +116,7 @@ export class ConfigRepository extends GuestApi {
     digest: string | undefined,
   ): ResultAsync<string | undefined, Failure> {
     const params = {disk, size, ...defined({digest})} as never
-    return requestAndParse(
-      `resize ${disk} of ${guestLabel(guest)}`,
-      () => this.at(guest).resize.$put(params),
-      z.nullish(upidText),
-    ).map((upid) => upid ?? undefined)
+    return requestChangeOrTask(`resize ${disk} of ${guestLabel(guest)}`, () => this.at(guest).resize.$put(params))
   }
 
   /** Moves a disk to another storage, or converts its format; `POST …/move_disk` for VMs, `POST …/move_volume` for containers. */

@@ -1,4 +1,3 @@
-import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import {guestLabel, guestNoun, parseTags, type Guest, type GuestStatus, type GuestType} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
@@ -7,11 +6,10 @@ import {
   asFlag,
   asNumber,
   asText,
-  requestAndParse,
+  requestChangeOrTask,
   requestRecord,
   requestRows,
   requestTask,
-  upidText,
   type Fields,
 } from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
@@ -160,11 +158,7 @@ export class GuestRepository extends GuestApi {
 
   /** `POST …/template`. Returns the UPID for a VM, but nothing for a container, although that also starts a task. */
   convertToTemplate(guest: GuestRef): ResultAsync<string | undefined, Failure> {
-    return requestAndParse(
-      `convert ${guestLabel(guest)} to a template`,
-      () => this.at(guest).template.$post(),
-      z.nullish(upidText),
-    ).map((upid) => upid ?? undefined)
+    return requestChangeOrTask(`convert ${guestLabel(guest)} to a template`, () => this.at(guest).template.$post())
   }
 }
 

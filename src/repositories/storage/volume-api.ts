@@ -9,6 +9,7 @@ import {failAsync, type Failure} from '../../domain/failure.js'
 import {isUnanswered} from '../failure.js'
 import {NodeRepository} from '../node/nodes.js'
 import {StorageRepository} from './storages.js'
+import {logWrite} from '../work-log.js'
 
 /** A node sends its status every ten seconds. */
 const MAX_STATUS_AGE_SECONDS = 20
@@ -45,7 +46,9 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
       `delete volume ${volume} on node ${node}`,
       () => this.at(node, storage).content.$(volume).$delete(),
       z.nullish(z.string()),
-    ).map((upid) => upid ?? undefined)
+    )
+      .andTee((upid) => logWrite(`delete volume ${volume}`, upid))
+      .map((upid) => upid ?? undefined)
   }
 
   /** `GET …/content`. Needs Datastore.Audit or Datastore.AllocateSpace on the storage; slow on a backup server. */

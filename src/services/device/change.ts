@@ -174,11 +174,8 @@ export class DeviceChanges extends Service {
       }
 
       const task = upid === undefined ? undefined : yield* guard.waitOk(upid, what)
-      const afterChange = (failed: Failure): Failure => ({
-        ...failed,
-        message: `${what}: done, but a later step failed: ${failed.message}`,
-        details: {...failed.details, done: true},
-      })
+      // `done` keeps the callers from sending the change again.
+      const afterChange = (failed: Failure): Failure => ({...failed, details: {...failed.details, done: true}})
       const now = yield* this.read(guest).mapErr(afterChange)
       const after = yield* finish(now).mapErr(afterChange)
       return ok({...change, node: now.guest.node, changed: true, ...after, ...defined({task})})

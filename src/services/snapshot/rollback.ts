@@ -115,11 +115,7 @@ export class SnapshotRollbackService extends Service {
       if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
       if (task.isErr()) return err(await this.#afterFailure(plan, task.error))
       const after = await snapshotsOf(this.pve, guest)
-      if (after.isErr()) {
-        const message = `${what}: the task succeeded, but the result could not be checked: ${after.error.message}`
-        return err({...after.error, message, upid})
-      }
-
+      if (after.isErr()) return err({...after.error, upid})
       if (after.value.parent !== name) {
         return fail('task-failed', `${what}: the task succeeded, but the guest was not rolled back`, {
           upid,

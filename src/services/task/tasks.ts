@@ -10,12 +10,13 @@ import {
   type TaskState,
   type TaskSummary,
 } from '../../domain/task/task.js'
-import {readUpid} from '../../domain/task/upid.js'
+import {readUpid, type Upid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
+import {workLog} from '../../repositories/work-log.js'
 
 /** Temporary failures of a status request. They do not mean that the task has failed. */
 const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
@@ -70,6 +71,7 @@ export class TaskService extends Service {
       let logReadMs = Number.NEGATIVE_INFINITY
       const showsPercent = waitOptions.onStep !== undefined && waitOptions.stepsOnly !== true
       waitOptions.onTask?.(upidText)
+      workLog()?.running.set(upidText, what)
       if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
       for (let attempt = 0; ; attempt++) {
         const maxPauseMs = (await whileRunning?.()) ?? Infinity
@@ -93,6 +95,7 @@ export class TaskService extends Service {
           const exitStatus = status.value.exitStatus ?? ''
           const durationSeconds = Math.round((this.clock.now() - started) / 100) / 10
           const report = {upid: upidText, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
+          logEnd(upid, what, report)
           if (report.outcome !== 'warnings') return ok(report)
           const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
           return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
@@ -218,6 +221,12 @@ export class TaskService extends Service {
   private pauseMs({pollIntervalMs}: WaitOptions, attempt: number, startedMs: number): number {
     return pollIntervalMs ?? taskPollDelay(attempt, this.clock.now() - startedMs)
   }
+}
+
+function logEnd({type, upid}: Upid, what: string, {outcome}: TaskReport): void {
+  workLog()?.running.delete(upid)
+  // A task such as `hamigrate` only queues the work.
+  if (outcome !== 'failed') workLog()?.done.push(type.startsWith('ha') ? `request to HA for the ${what}` : what)
 }
 
 /** The newest progress in a log: a percentage, or else a byte count. */

@@ -69,6 +69,7 @@ export default class NodeDrain extends NodeMoveCommand {
     return runChange(this, plan, flags, {
       planned: planText,
       done: doneText,
+      check: () => homelab`proxmox node drain ${node} --dry-run`,
       // Prompt only in a terminal. Scripts need no --yes, because `node return` undoes a drain.
       ...(this.prompt.possible && {question: `Drain ${node}?`}),
     })

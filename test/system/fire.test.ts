@@ -84,7 +84,7 @@ describeAsRoot('recovery after a fire', function () {
     expect(old.orders.trim().split('\n')).to.have.length(1000)
     await expectRunningHomelab(recovered)
     const {failures, manual, services} = reportOf(recovery)
-    for (const {message, status} of services) expect(status, message).to.be.oneOf(['healthy', 'unchecked'])
+    for (const {message, status} of services) expect(status, String(message)).to.be.oneOf(['healthy', 'unchecked'])
     expect(failures.map(({message}) => message).join('\n')).to.contain('restored without hostpci0')
     expect(manual.map(({message}) => message).join('\n')).not.to.match(/restored without|is not restored/)
   })

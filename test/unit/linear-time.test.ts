@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {wrapProse} from '../../src/cli/output/wrap.js'
+import {wrapHelp, wrapProse} from '../../src/cli/output/wrap.js'
 import {differenceLines} from '../../src/cli/resource/plan-text.js'
 import {diskMountedAt} from '../../src/domain/device/disks.js'
 import {createdAt, withoutOrigin} from '../../src/domain/guest-config/origin.js'
@@ -64,7 +64,7 @@ describe('hostile text', () => {
   it('prose is wrapped in linear time', () => {
     expectLinear((many, length) => {
       expect(wrapProse(`a ${many('é')}`, 80).split('\n')).to.have.length(2)
-      expect(wrapProse(many('a '), 80, '').split('\n')).to.have.length(Math.ceil(length / 80))
+      expect(wrapHelp(many('a '), 80).split('\n')).to.have.length(Math.ceil(length / 80))
     })
   })
 

@@ -139,9 +139,9 @@ export class TrialHome {
     const {results} = withProblems(await new CopyRuns(autopilot).follow(made, options))
     return new Map(
       results.map((result) => {
-        if (!result.ok) return [result.target, [failureText(result.error)]]
+        if (!result.ok) return [result.target, [String(failureText(result.error))]]
         const {findings = [], warnings = []} = result.value
-        return [result.target, [...warnings, ...findings.map(({message}) => message)]]
+        return [result.target, [...warnings, ...findings.map(({message}) => message)].map(String)]
       }),
     )
   }
@@ -217,7 +217,7 @@ export class TrialHome {
         for await (const chunk of bytes) chunks.push(chunk)
       }),
     )
-    return read.match(() => Buffer.concat(chunks).toString(), failureText)
+    return String(read.match(() => Buffer.concat(chunks), failureText))
   }
 
   /** Returns the restored files, or the error message. */
@@ -226,7 +226,7 @@ export class TrialHome {
     const target = this.at('restored', service.name)
     const order = {from: backup, inPlace: false, target}
     const restored = await new RestoreRuns(this.autopilot).restore(this.serviceOf(service), order)
-    const contents = restored.match(() => restoredIn(target), failureText)
+    const contents = restored.isOk() ? restoredIn(target) : String(failureText(restored.error))
     fs.rmSync(target, {recursive: true, force: true, maxRetries: 10})
     return contents
   }

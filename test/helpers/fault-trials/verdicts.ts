@@ -7,7 +7,7 @@ import {dice} from '../placement/random-clusters.js'
 /** What the autopilot says about a destination that had two replicas. */
 interface Verdict {
   /** State of the service. */
-  readonly state: 'ok' | 'problem' | 'unknown'
+  readonly state: 'ok' | 'pending' | 'problem' | 'unknown'
   /** The open findings. Each has sent one alert. */
   readonly findings: readonly FindingCode[]
   /** The replicas that are still listed as verified. */

@@ -48,7 +48,7 @@ describe('one cause is one alert, with ten guests', function () {
   const now = (): number => Math.floor(cluster.simulator.world.clock.nowMs())
   const titles = (): string[] => messages.splice(0).map(({title}) => title)
   const states = (): string[] => [
-    ...new Set(serviceStatus(autopilot, now()).map(({problem, state}) => problem ?? state)),
+    ...new Set(serviceStatus(autopilot, now()).map(({problem, state}) => String(problem ?? state))),
   ]
 
   beforeEach(async () => {

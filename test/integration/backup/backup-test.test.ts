@@ -95,7 +95,7 @@ describe('backup test', function () {
         const before = lab.state()
         const {first} = await test('db')
         expect(first.result).to.equal('failed')
-        expect((await test(first.hint!.split(' ').at(-1)!)).exitCode).to.equal(0)
+        expect((await test(String(first.hint).split(' ').at(-1)!)).exitCode).to.equal(0)
         expect(lab.state()).to.deep.equal(before)
       })
     }

@@ -13,6 +13,7 @@ import {PlacementFactsService} from '../../../src/services/placement/facts.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
+import type {Prose} from '../../../src/domain/text/advice.js'
 
 const DAY = 24 * 3600
 const NO_DEADLINE = {deadline: Number.POSITIVE_INFINITY}
@@ -97,8 +98,8 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     const seconds = Date.parse((await access.tokenExpiry(id)) ?? '') / 1000 - cluster.simulator.world.clock.now()
     expect(Math.round(seconds / DAY)).to.equal(30)
 
-    const warnings: string[] = []
-    const options = {...NO_DEADLINE, onWarning: (text: string) => warnings.push(text)}
+    const warnings: Prose[] = []
+    const options = {...NO_DEADLINE, onWarning: (text: Prose) => warnings.push(text)}
     expect((await pve.service(DeployedAccess).newToken('autopilot', options))._unsafeUnwrap()).not.to.equal('')
     expect(warnings.join()).to.contain('expire on')
   })

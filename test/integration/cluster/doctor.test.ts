@@ -149,7 +149,7 @@ describe('doctor', () => {
     expect(summary).to.deep.include({problems: 4, warnings: 1, notices: 3})
     expect(exitCode).to.equal(10)
 
-    for (const argv of findings.flatMap(({fix = ''}) => commandsOf(fix))) {
+    for (const argv of findings.flatMap(({fix = ''}) => commandsOf(String(fix)))) {
       const {exitCode: failed, stderr} = await run(argv, ROOT)
       expect(failed, `${argv.join(' ')}\n${stderr}`).to.equal(0)
     }

@@ -5,6 +5,7 @@ import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {actionUrl} from '../components/links.js'
 import type {Site} from '../site.js'
 import {commandLinesIn, homelab, type Advice} from '../../../../domain/text/advice.js'
+import {dictionary} from '../../../../domain/dictionary.js'
 
 /** A link to the page that previews an action and asks for confirmation. */
 export interface SuggestedAction {
@@ -14,7 +15,7 @@ export interface SuggestedAction {
 }
 
 /** The command that each action stands for, given the name of a service or the ID of a finding. */
-const COMMANDS: Readonly<Record<string, (subject: string) => Advice>> = {
+const COMMANDS = dictionary<(subject: string) => Advice>({
   acknowledge: (id) => homelab`autopilot ack ${id}`,
   backup: (name) => homelab`autopilot backup run ${name}`,
   ignore: (id) => homelab`autopilot ignore ${id}`,
@@ -26,7 +27,7 @@ const COMMANDS: Readonly<Record<string, (subject: string) => Advice>> = {
   start: (name) => homelab`autopilot start ${name}`,
   stop: (name) => homelab`autopilot stop ${name}`,
   update: (name) => homelab`autopilot update ${name}`,
-}
+})
 
 /** Returns the action that does exactly what a command does. With any further flag or command, there is none. */
 export function suggestedAction(

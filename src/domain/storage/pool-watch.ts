@@ -21,6 +21,11 @@ export function hasFilledPool({details}: Failure): boolean {
   return details?.['reason'] === POOL_FILLED
 }
 
+/** True if a task goes on in a pool that it may fill. Its OK would prove nothing, so no advice may wait for it. */
+export function isUnwatched({details}: Failure): boolean {
+  return details?.['unwatched'] === true
+}
+
 /** Limits for the space that a task leaves free, instead of the usual ones. `minBytes` wins. */
 export interface ReserveLimits {
   readonly minBytes: number

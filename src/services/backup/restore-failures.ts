@@ -11,6 +11,7 @@ import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fullLogHint} from '../task/causes.js'
 import {NO_SPACE_HINT} from '../storage/pool-guard.js'
+import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
 
@@ -55,6 +56,7 @@ export async function withLeftovers(
 
 /** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
 export function withStartHint(failed: Failure, {type, vmid}: Pick<Guest, 'type' | 'vmid'>): Failure {
+  if (isUnwatched(failed) || hasFilledPool(failed)) return failed
   const noun = guestNoun(type)
   const start = homelab`proxmox ${topicOf(type)} start ${vmid}`
   const hint =

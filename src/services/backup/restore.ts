@@ -35,7 +35,7 @@ import {Service} from '../service.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
 import {PoolGuard} from '../storage/pool-guard.js'
-import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {restoreWrites} from './restore-space.js'
 import type {BackupMade} from './verify.js'
@@ -227,7 +227,7 @@ export class BackupRestoreService extends Service {
     const {request, running, type} = prepared
     recordDamage(this.pve, prepared, failed, waitOptions)
     const start = request.start ?? running
-    if (failed.details?.['unwatched'] === true) return withSafetyCopyHint(failed, copy, running)
+    if (isUnwatched(failed)) return withSafetyCopyHint(failed, copy, running)
     if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
     // A rollback into a full pool would lose data too.
     if (hasFilledPool(failed))
@@ -333,7 +333,7 @@ export class BackupRestoreService extends Service {
     const read = await this.pve.service(RestoreCompletion).complete(prepared, guest, waitOptions)
     if (read.isErr()) {
       const failed = {...read.error, upid: task.upid}
-      return err(start && canStart(prepared) && !hasFilledPool(failed) ? withStartHint(failed, guest) : failed)
+      return err(start && canStart(prepared) ? withStartHint(failed, guest) : failed)
     }
 
     const {config} = read.value

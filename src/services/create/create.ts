@@ -35,7 +35,7 @@ import {cloneTask, createTask, NewGuestService, type RunningCreation} from './su
 import {planRootOptions} from './root-options.js'
 import {checkScriptRoute} from './setup-script.js'
 import {importTargets} from '../../domain/device/disks.js'
-import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import {homelab, inSequence, prose, sentences} from '../../domain/text/advice.js'
 import type {TaskWrites} from '../storage/pool-guard.js'
 
@@ -290,6 +290,7 @@ function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
   const vmid = failed.details?.['vmid']
   // After a handover, the caller finishes the guest.
   if (!isTaskStillRunning(failed) || typeof vmid !== 'number' || request.handover !== undefined) return failed
+  if (isUnwatched(failed)) return failed
   const steps = laterSteps(guest)
   if (steps.length === 0 && !needsMarker(guest)) return failed
   // Without a task, the VMID may belong to another client's guest, so no command may name it.

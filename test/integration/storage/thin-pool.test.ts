@@ -87,6 +87,21 @@ describe('tasks that write to a thin pool', () => {
     expect([lab.freeBytes, lab.restores()]).to.deep.equal([0, ['OK']])
   })
 
+  for (const line of [COPY, 'lxc clone files copy --overcommit']) {
+    it(`after Ctrl-C, ${line} --start does not advise to start a guest that may lack data`, async () => {
+      await lab.backUp('files')
+      lab.leave(3)
+      const running = lab.run(`${line} --start`)
+      lab.cluster.intercept = ({path}) => {
+        if (/\/tasks\/.*\/status$/.test(path)) running.signal('SIGINT')
+        return undefined
+      }
+      expect((await running).stderr)
+        .to.contain('task stop')
+        .and.not.to.contain('task wait')
+    })
+  }
+
   it('--no-wait warns only if the disks may not fit', async () => {
     expect(await lab.expectExit(0, 'vm clone shop roomy --no-wait')).not.to.contain('not watched')
     lab.leave(10)

@@ -19,13 +19,14 @@ describe('the settings of a storage', () => {
     const pairs = {server: 'yes', 'create-subdirs': 'Yes', mkdir: 'off', sparse: 'true', krbd: '1'}
     expect(settingsFrom(flags, pairs)._unsafeUnwrap()).to.deep.equal({
       values: {server: 'yes', 'create-subdirs': '1', mkdir: '0', sparse: '1', krbd: '1', content: 'iso,images'},
+      add: {},
       remove: ['options', 'nodes'],
     })
   })
 
   it('a storage change may consist of only a secret', () => {
     for (const flags of [{'password-stdin': true}, {'password-file': 'x'}, {'keyring-file': 'x'}])
-      expect(settingsFrom({...NO_FLAGS, ...flags}, {})._unsafeUnwrap()).to.deep.equal({values: {}, remove: []})
+      expect(settingsFrom({...NO_FLAGS, ...flags}, {})._unsafeUnwrap()).to.deep.equal({values: {}, add: {}, remove: []})
   })
 
   for (const [pairs, hint] of [

@@ -1,7 +1,8 @@
 import {CLUSTER, serviceOf, type Monitored} from './settings/monitored.js'
 import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
-import {Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
+import {commandLinesIn, Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
 import {splitProse} from './prose-lines.js'
+import type {Token} from '../../domain/text/command-line.js'
 
 interface AlertText {
   /** The service, node or other subject of the alert. The title starts with this name. */
@@ -72,12 +73,29 @@ export function stateAlert(body: string): ProblemAlert {
   return {event: 'disk_space_warning', name: 'state of the autopilot', title: 'cannot be saved', body, nextStep: step}
 }
 
+/** The commands that an alert about a backup or a run may suggest. Its reader does not see the current state. */
+const SAFE_COMMANDS = [
+  'autopilot ack',
+  'autopilot add copy',
+  'autopilot backup adopt',
+  'autopilot backup copy',
+  'autopilot backup list',
+  'autopilot backup run',
+  'autopilot deploy',
+  'autopilot estimate',
+  'autopilot restore',
+  'autopilot resume',
+  'autopilot status',
+  'autopilot validate',
+  'doctor',
+]
+
 interface AlertAdvice {
   /** The sentences that do not name this program. */
   readonly explanations: readonly string[]
   /** True if there are other sentences. */
   readonly hasCommand: boolean
-  /** The first of the others, if it ends with its only command. */
+  /** The first of the others, if it ends with its only command, and that is safe to paste days later. */
   readonly step: NextStep | undefined
 }
 
@@ -89,16 +107,25 @@ export function alertAdvice(advice: Prose): AlertAdvice {
   const lines = splitProse(advice, /\n|(?<=\.) (?=[A-Z])/)
   const texts = lines.map((line) => String(line).trim())
   const first = lines.find(namesProgram)
+  const isSafe = first !== undefined && commandLinesIn(first).every(({commands}) => commands.every(overwritesNothing))
   return {
     explanations: texts.filter((text) => text !== '' && !namesProgram(text)),
     hasCommand: first !== undefined,
-    step: first === undefined ? undefined : asStep(first),
+    step: isSafe ? asStep(first) : undefined,
   }
 }
 
 const namesProgram = (text: Prose): boolean => /\bhomelab [a-z]/.test(String(text))
 
-function asStep(sentence: Prose): NextStep | undefined {
+function overwritesNothing(words: readonly Token[]): boolean {
+  const isListed = SAFE_COMMANDS.some((name) =>
+    `homelab ${name}`.split(' ').every((word, index) => words[index] === word),
+  )
+  return isListed && !words.some((word) => word === '--in-place' || word === '--force' || word === '--yes')
+}
+
+/** Returns a sentence as a next step, if it ends with its only command, and that is one of this program. */
+export function asStep(sentence: Prose): NextStep | undefined {
   const [purpose, line, ...rest] = partsOf(sentence)
   if (typeof purpose !== 'string' || namesProgram(purpose) || typeof line !== 'object') return undefined
   const isSingle = line.commands.length === 1 && rest.every((part) => part === '.')

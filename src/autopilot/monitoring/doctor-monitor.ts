@@ -1,5 +1,5 @@
 import type {Autopilot} from '../core/autopilot.js'
-import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
+import {asStep, nextStep, type ProblemAlert} from '../core/alert.js'
 import {lockId} from '../core/causes.js'
 import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
@@ -154,7 +154,7 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'quorum',
  */
 export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): ProblemAlert {
   const {check, code, evidence, fix = '', message, severity, subject} = finding
-  const {step = nextStep('To see more', homelab`doctor`)} = alertAdvice(prose`To fix it: ${fix}`)
+  const step = asStep(prose`To fix it: ${fix}`) ?? nextStep('To see more', homelab`doctor`)
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || code === 'ceph-degraded')
   const urgency = {problem: CRITICAL.has(check) ? 'critical' : 'warning', warning: 'warning', notice: 'info'} as const
   return {

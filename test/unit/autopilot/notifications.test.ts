@@ -123,6 +123,16 @@ describe('alerts', () => {
     }
   })
 
+  it('an alert suggests no command that overwrites data', () => {
+    for (const command of [
+      homelab`autopilot restore db --in-place`,
+      homelab`autopilot backup run db --force`,
+      homelab`autopilot rollback db`,
+      homelab`proxmox vm delete db`,
+    ])
+      expect(alertAdvice(prose`To go on: ${command}`).step, String(command)).to.equal(undefined)
+  })
+
   it('advice with two commands keeps the first command and the other sentences', () => {
     const advice = prose`The node is empty. To fix it: ${homelab`doctor`}. To continue: ${homelab`autopilot resume 1`}\nAsk Ann`
     // Version 0.6.0 stored plain text. Another body would count as a new problem, and repeat the alert.

@@ -223,6 +223,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     return super.catch(error)
   }
 
+  async #contextHints({context}: AutopilotSettings): Promise<Hints> {
+    const {context: typed = context} = this.globals
+    if (typed === context) return hintsFor(this.runtime.platform, this.environment, typed)
+    return new Hints(this.runtime.platform, typed, {overridesAutopilot: true})
+  }
+
   /** Adds the user's `--local` and `--file` flags to suggested commands. */
   #withOwnFlags(hints: Hints): Hints {
     const {local = false} = this.globals as {readonly local?: boolean}
@@ -245,12 +251,7 @@ export abstract class AutopilotCommand extends BaseCommand {
    */
   protected fileSettings(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
-      const {context: typed = settings.context} = this.globals
-      const hints =
-        typed === settings.context
-          ? await hintsFor(this.runtime.platform, this.environment, typed)
-          : new Hints(this.runtime.platform, typed, {overridesAutopilot: true})
-      this.hints = this.#withOwnFlags(hints)
+      this.hints = this.#withOwnFlags(await this.#contextHints(settings))
       if (settings.approved?.isCurrent === false) await this.warning(outdatedText(settings.file))
       return settings
     })
@@ -376,6 +377,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
     const catalog = new Catalog(catalogDatabase, () => timing.now())
     const flags = this.globals as {readonly 'poll-interval'?: number}
+    const customFile = isDefaultFile(this.environment, settings.file) ? undefined : settings.file
+    const hints = (await this.#contextHints(settings)).with((words) => withConfigFile(words, customFile))
     const autopilot: Autopilot = new Autopilot({
       ...WIRING,
       ...(await this.#backupTests(settings)),
@@ -384,7 +387,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       programs,
       timing,
       signal: this.signal,
-      ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
+      adaptAdvice: (text) => hints.adapt(text),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
       stateFolder: await this.stateFolder(settings),
       sharesStateFolder: hasSeveralDatabases(this.environment, await this.stateFolder(settings)),

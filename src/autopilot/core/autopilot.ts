@@ -69,8 +69,8 @@ export interface Installation extends Wiring {
   readonly onProgress?: (transfers: readonly TransferStatus[]) => void
   /** Told about failures that do not fail a run, such as a snapshot that could not be deleted. */
   readonly onWarning?: (text: Prose) => void
-  /** The `--file` value to add to commands suggested in alerts. Absent if the config file is at a default path. */
-  readonly customFile?: string
+  /** Adds the context and the config file to the commands that alerts and the dashboard suggest. */
+  readonly adaptAdvice?: (text: Prose) => Prose
   readonly programs: Programs
   /** Environment variables that only restic receives, such as cloud storage credentials. */
   readonly storageVariables?: Readonly<Record<string, string>>
@@ -158,6 +158,11 @@ export class Autopilot {
 
   get programs(): Programs {
     return this.installation.programs
+  }
+
+  /** See `Installation.adaptAdvice`. */
+  adapt(text: Prose): Prose {
+    return this.installation.adaptAdvice?.(text) ?? text
   }
 
   get timing(): Timing {

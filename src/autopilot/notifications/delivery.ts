@@ -8,7 +8,6 @@ import type {Autopilot} from '../core/autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
 import {serviceInName} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
-import {forConfigFile} from '../core/settings/suggested-commands.js'
 import {dashboardBaseUrl, isLoopbackUrl} from '../core/state/daemons.js'
 import type {StoredNotification} from '../core/state/messages.js'
 import {nextStep, type Alert} from '../core/alert.js'
@@ -51,9 +50,9 @@ export class Delivery {
     }
   }
 
-  /** Returns text as it is sent. If the config file is not at a default path, its commands get `--file`. */
+  /** Returns text as it is sent, with commands that can be pasted. */
   text(text: Prose): string {
-    return String(forConfigFile(text, this.autopilot.installation.customFile))
+    return String(this.autopilot.adapt(text))
   }
 
   /** Builds one message from notifications. */

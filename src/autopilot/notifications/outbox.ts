@@ -14,7 +14,6 @@ import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
 import {homelab} from '../../domain/text/advice.js'
-import {forConfigFile} from '../core/settings/suggested-commands.js'
 
 interface UnsentMessage {
   readonly channel: string
@@ -50,7 +49,7 @@ export class Outbox {
    * to send them.
    */
   queue(alert: Alert): void {
-    const {installation, settings, state, timing} = this.autopilot
+    const {settings, state, timing} = this.autopilot
     const {body, event, name, id = name, since, title} = alert
     const {isEnd = false, topic: eventTopic} = kindOfEvent(event)
     const topic = alert.topic ?? eventTopic
@@ -64,7 +63,7 @@ export class Outbox {
         at: nextAfter(known.turns.at(-1), timing.now()),
         event,
         text: this.delivery.text(body),
-        ...defined({effect, since, title, severity, nextStep: step && forConfigFile(step, installation.customFile)}),
+        ...defined({effect, since, title, severity, nextStep: step && this.autopilot.adapt(step)}),
         ...(!isEnd && this.possibleCauses(alert as ProblemAlert)),
       }
       const subject = {key, name, turns: [...known.turns, turn]}

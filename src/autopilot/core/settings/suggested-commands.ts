@@ -17,7 +17,7 @@ export function withConfigFile(words: readonly Token[], file: string | undefined
   return file === undefined ? words : withFlag(words, '--file', file)
 }
 
-/** Applies `withConfigFile` to each command of a text, for alerts and the dashboard. */
+/** Applies `withConfigFile` to each command of a text. */
 export function forConfigFile(text: Prose, file: string | undefined): Prose {
   if (typeof text === 'string') return text
   return mapCommands(text, (line) => ({...line, commands: line.commands.map((words) => withConfigFile(words, file))}))

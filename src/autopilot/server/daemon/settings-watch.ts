@@ -10,7 +10,6 @@ import {AllGuests} from '../../platforms/proxmox/all-guests.js'
 import {failureText} from '../../core/runs/service-runs.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {forConfigFile} from '../../core/settings/suggested-commands.js'
 
 const GUESTS_MS = 60_000
 
@@ -62,7 +61,7 @@ export class SettingsWatch {
     const next = await this.reload(digest)
     this.seen = [current, digest]
     const problem = this.problem || (digest === current ? '' : outdatedText(file))
-    this.autopilot.fileProblem = forConfigFile(problem, this.autopilot.installation.customFile)
+    this.autopilot.fileProblem = this.autopilot.adapt(problem)
     return next
   }
 

@@ -11,7 +11,6 @@ import {currentHealth} from '../../monitoring/current-health.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 import {homelab} from '../../../domain/text/advice.js'
-import {forConfigFile} from '../../core/settings/suggested-commands.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
@@ -140,7 +139,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
     )
     .map(({backup, name, problem}) => {
       const fallback = backup === 'stale' ? 'no recent backup' : 'no backup'
-      return `${name}: ${firstLine(String(forConfigFile(problem ?? fallback, autopilot.installation.customFile)))}`
+      return `${name}: ${firstLine(String(autopilot.adapt(problem ?? fallback)))}`
     })
   const findings = findingLines(autopilot, services, countsAsProblem)
   return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...findings, ...withoutFinding])]

@@ -3,7 +3,7 @@ import {etag} from 'hono/etag'
 import {getPath} from 'hono/utils/url'
 
 import {failure} from '../../../domain/failure.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {CommandLine} from '../../../domain/text/command-line.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guard, sameOriginOnly, visitorOf} from './access/guard.js'
@@ -44,7 +44,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   const {assets} = site
   const pushed = new PushAddresses(autopilot, site.access.credentials)
   const suggestions = {
-    file: autopilot.installation.customFile,
+    adapt: (text: Prose) => autopilot.adapt(text),
     actionFor: (line: CommandLine) => suggestedAction(autopilot, site.actions, line),
   }
   const pages: Pages = {

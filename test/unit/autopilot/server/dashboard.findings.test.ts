@@ -31,6 +31,8 @@ import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
 import {homelab, prose, runOn} from '../../../../src/domain/text/advice.js'
 import {withStoredAdvice} from '../../../../src/autopilot/core/state/stored-advice.js'
+import {Hints} from '../../../../src/cli/output/hints.js'
+import {withConfigFile} from '../../../../src/autopilot/core/settings/suggested-commands.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const HOUR_MS = 3_600_000
@@ -248,11 +250,16 @@ describe('findings in the dashboard', () => {
       .and.not.contain(NOTICE.advice)
   })
 
-  it('the next steps of a finding name a config file that is not at a default path', async () => {
-    Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
-    autopilot.catalog.saveFinding({...NOTICE, advice: prose`For details: ${homelab`autopilot estimate`}`})
+  it('the next steps of a finding name the config file and the context', async () => {
+    const hints = new Hints('linux', 'attic').with((words) => withConfigFile(words, '/etc/lab.yaml'))
+    Object.assign(autopilot.installation, {adaptAdvice: hints.adapt.bind(hints)})
+    const advice = prose`${homelab`autopilot estimate`}, ${homelab`doctor`}, ${homelab`autopilot backup run db`}`
+    autopilot.catalog.saveFinding({...NOTICE, advice})
     app = start()
-    expect(await get('/')).to.contain('homelab autopilot estimate --file /etc/lab.yaml')
+    expect(await get('/'))
+      .to.contain('homelab autopilot estimate --file /etc/lab.yaml')
+      .and.to.contain('homelab -c attic doctor')
+      .and.to.contain('>Back up (db)</a>')
   })
 
   it('the overview shows a notice about a destination once for all services', async () => {

@@ -3,17 +3,16 @@ import {commandText, type CommandLine} from '../../../../domain/text/command-lin
 import type {SuggestedAction} from '../data/suggested-actions.js'
 import {canAct} from './form.js'
 import {partsOf, type Prose} from '../../../../domain/text/advice.js'
-import {forConfigFile} from '../../../core/settings/suggested-commands.js'
 
-/** What a page needs to show suggested commands: their `--file`, and the actions that they stand for. */
+/** What a page needs to show suggested commands: their context and `--file`, and the actions that they stand for. */
 export const Suggestions = createContext<{
-  readonly file?: string | undefined
+  readonly adapt?: (text: Prose) => Prose
   readonly actionFor?: (line: CommandLine) => SuggestedAction | undefined
 }>({})
 
 /** Shows text with its suggested commands. Each is the button of an action that the user may start, or can be copied. */
 export function Text({isCopyOnly, text}: {readonly text: Prose; readonly isCopyOnly?: boolean}) {
-  const parts = partsOf(forConfigFile(text, useContext(Suggestions).file))
+  const parts = partsOf(useContext(Suggestions).adapt?.(text) ?? text)
   const Line = isCopyOnly || !canAct() ? Command : ButtonOrCommand
   return <>{parts.map((part) => (typeof part === 'string' ? part : <Line line={part} />))}</>
 }

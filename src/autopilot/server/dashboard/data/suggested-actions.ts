@@ -1,7 +1,6 @@
 import type {CommandLine} from '../../../../domain/text/command-line.js'
 import {openFindingsOf} from '../../../backup/catalog/status.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {actionUrl} from '../components/links.js'
 import type {Site} from '../site.js'
 import {commandLinesIn, homelab, type Advice} from '../../../../domain/text/advice.js'
@@ -29,13 +28,13 @@ const COMMANDS = dictionary<(subject: string) => Advice>({
   update: (name) => homelab`autopilot update ${name}`,
 })
 
-/** Returns the action that does exactly what a command does. With any further flag or command, there is none. */
+/** Returns the action that does exactly what an adapted command does. With any further flag or command, there is none. */
 export function suggestedAction(
   autopilot: Autopilot,
   actions: Site['actions'],
   line: CommandLine,
 ): SuggestedAction | undefined {
-  const match = matchOf(line, autopilot.installation.customFile)
+  const match = matchOf(line, autopilot)
   if (match === undefined) return undefined
   const {name, subject} = match
   const isFinding = name === 'acknowledge' || name === 'ignore'
@@ -53,13 +52,13 @@ export function suggestedAction(
   }
 }
 
-function matchOf(line: CommandLine, file: string | undefined): {name: string; subject: string} | undefined {
-  const keyOf = ({commands, place}: CommandLine): string =>
-    JSON.stringify([place.kind, commands.map((words) => withConfigFile(words, file))])
+function matchOf(line: CommandLine, autopilot: Autopilot): {name: string; subject: string} | undefined {
+  const keyOf = ({commands, place}: CommandLine): string => JSON.stringify([place.kind, commands])
   const wanted = keyOf(line)
   for (const subject of line.commands.flat().filter((word) => typeof word === 'string')) {
     for (const [name, commandFor] of Object.entries(COMMANDS))
-      if (commandLinesIn(commandFor(subject)).some((own) => keyOf(own) === wanted)) return {name, subject}
+      if (commandLinesIn(autopilot.adapt(commandFor(subject))).some((own) => keyOf(own) === wanted))
+        return {name, subject}
   }
 
   return undefined

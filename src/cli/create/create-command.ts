@@ -156,8 +156,16 @@ export abstract class GuestCreateCommand extends BaseCommand {
         replace: flags.replace,
         defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
         detach: !flags.wait,
+        finishCommand: this.finishCommand(),
       },
     }))
+  }
+
+  /** The typed command with `--if-not-exists`. Undefined if it reads stdin, or if a pair or URL may contain a secret. */
+  private finishCommand(): Advice | undefined {
+    if (this.argv.some((word) => /=|:\/\/|^--?$|-stdin$/.test(word))) return undefined
+    const typed = this.argv.filter((word) => word !== '--if-not-exists')
+    return homelab`proxmox ${topicOf(this.guestType)} create ${typed} --if-not-exists`
   }
 
   /** Warns if sibling guests all share one node, and other nodes were rejected. */

@@ -297,8 +297,12 @@ function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
   if (failed.upid === undefined) return withRepeatHint(failed)
 
   const message = `${failed.message}; ${name} stays unfinished when the task ends`
-  if (needsMarker(guest) && request.allowDuplicate !== true)
-    return {...failed, message, hint: sentences(failed.hint, finishHint({node, type, vmid}))}
+  if (needsMarker(guest) && request.allowDuplicate !== true) {
+    const {finishCommand} = request
+    const finish = finishCommand ? prose`To finish it: ${finishCommand}` : finishHint({node, type, vmid})
+    return {...failed, message, hint: sentences(finish, failed.hint)}
+  }
+
   const wait = homelab`proxmox task wait ${failed.upid}`
   const hint =
     request.start && steps.length === 1

@@ -1,5 +1,6 @@
 import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
 import {startMemory} from '../../domain/placement/facts.js'
+import type {Advice} from '../../domain/text/advice.js'
 
 import type {GuestType} from '../../domain/guest.js'
 import type {DefaultKey} from '../../domain/create/access-defaults.js'
@@ -43,6 +44,8 @@ export interface GuestCreateRequest {
   readonly setupScript?: SetupScript | undefined
   readonly waitFor: readonly WaitCondition[]
   readonly removeOnFailure: boolean
+  /** The command that finishes the guest if this one is interrupted. */
+  readonly finishCommand?: Advice | undefined
   /** True with `--no-wait`. Defaults that need a step after the creation task become warnings. */
   readonly detach?: boolean
   /** Allow a name or static address that another guest has, and numeric names. */

@@ -27,10 +27,17 @@ describe('Ctrl-C during the task that creates a guest', () => {
 
   for (const line of ['vm create web ubuntu-22.04 --start', 'lxc create web debian-12 --start']) {
     it(`an interrupted "${line}" is finished by --if-not-exists, as its hint says`, async () => {
-      expect(await hintAfterInterrupt(`proxmox ${line}`)).to.contain('again with --if-not-exists')
+      expect(await hintAfterInterrupt(`proxmox ${line}`)).to.contain(
+        `To finish it: homelab proxmox ${line} --json --if-not-exists`,
+      )
       expect((await run(`proxmox ${line} --if-not-exists`)).json()).to.include({resumed: true, status: 'running'})
     })
   }
+
+  it('the hint does not repeat a command that may contain a secret', async () => {
+    const hint = await hintAfterInterrupt('proxmox vm create web ubuntu-22.04 --start --set description=hunter2')
+    expect(hint).to.contain('again with --if-not-exists').and.not.to.contain('hunter2')
+  })
 
   for (const line of ['vm clone ubuntu-22.04 web --start', 'backup restore git --as web --start']) {
     it(`an interrupted "${line}" is finished by the commands in its hint`, async () => {

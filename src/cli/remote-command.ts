@@ -41,12 +41,13 @@ export function misplacedFlag(
   const flag = argv.slice(start).find((word) => isFlag(word))
   if (flag === undefined) return undefined
 
-  // The value of a flag may be a password, so only its name is repeated.
+  // The value of a flag or a variable may be a password, so only its name is repeated.
   const name = /^(--[^=]*|-.)/s.exec(flag)?.[0]
+  const program = argv[start]!.replace(/=.*/s, '=VALUE')
   const ownWords = argv.slice(0, start)
   const guest = hasSelector ? ownWords : [argv[positions[0]!]!]
-  const line = homelab`${id.split(':')} ${guest} -- ${argv[start]!} ...`
-  const failed = failure('usage', `cannot tell whether ${name} is for homelab or for "${argv[start]}"`, {
+  const line = homelab`${id.split(':')} ${guest} -- ${program} ...`
+  const failed = failure('usage', `cannot tell whether ${name} is for homelab or for "${program}"`, {
     hint: prose`Put the flags of homelab before --, and the whole command after it: ${line}`,
   })
   return {failed, ownWords}

@@ -47,10 +47,12 @@ function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
       hint: prose`To list them: ${homelab`context list`}`,
     })
   if (words[0]?.startsWith('-') === true) {
-    return failure('usage', `flag ${words[0]} before the command`, {
-      hint: /^-v$/i.test(words[0])
+    // The value of a flag may be a password.
+    const flag = words[0].replace(/=.*/s, '')
+    return failure('usage', `flag ${flag} before the command`, {
+      hint: /^-v$/i.test(flag)
         ? prose`did you mean: ${homelab`--version`}`
-        : prose`flags come after the command: ${homelab`proxmox vm list ${words[0]} ...`}`,
+        : prose`flags come after the command: ${homelab`proxmox vm list ${flag} ...`}`,
     })
   }
 

@@ -44,6 +44,13 @@ describe('suggested commands in the output', () => {
     expect(await shown({jq: '.[0] | .fix, .suggestions[0].words[-1]'})).to.equal(`${text}\nmy db\n`)
   })
 
+  it('a suggestion repeats no value of a misplaced flag or a variable', async () => {
+    for (const line of ['--password=hunter2 vm list', 'proxmox vm exec db PGPASSWORD=hunter2 psql -l']) {
+      const {stderr} = await runCommand(line.split(' '))
+      expect(stderr).to.contain('hint:').and.not.to.contain('hunter2')
+    }
+  })
+
   it('the JSON of a failure has the words of its hint', async () => {
     const {stdout} = await runCommand(['proxmox', 'vm', 'list', '--json'])
     expect(JSON.parse(stdout)).to.have.deep.nested.property('error.suggestions[0].words', [

@@ -61,7 +61,7 @@ function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
   return failure('usage', `unknown command "${words.slice(0, known.length + 1).join(' ')}"`, {
     hint:
       meant.length === 0
-        ? prose`${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`} lists the commands`
+        ? prose`To list the commands: ${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`}`
         : prose`did you mean: ${joinProse(meant, ', or: ')}`,
   })
 }

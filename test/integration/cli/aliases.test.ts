@@ -335,7 +335,7 @@ describe('commands from other tools', () => {
     it(`suggests nothing for ${typed}`, async () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
-      expect(stderr).to.match(/^hint: homelab proxmox vm --help lists the commands$/m)
+      expect(stderr).to.match(/^hint: To list the commands: homelab proxmox vm --help$/m)
     })
   }
 
@@ -343,7 +343,7 @@ describe('commands from other tools', () => {
     it(`suggests nothing that means something else for ${typed}`, async () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
-      expect(stderr).to.match(/^hint: homelab (proxmox snapshot )?--help lists the commands$/m)
+      expect(stderr).to.match(/^hint: To list the commands: homelab (proxmox snapshot )?--help$/m)
     })
 })
 

@@ -25,7 +25,8 @@ export function forConfigFile(text: Prose, file: string | undefined): Prose {
 
 function withFlag(words: readonly Token[], flag: string, ...values: readonly string[]): readonly Token[] {
   const [program, topic, command = ''] = words
-  if (program !== 'homelab' || topic !== 'autopilot' || NEEDS_NO_FILE.has(command) || words.includes(flag)) return words
+  if (program !== 'homelab' || topic !== 'autopilot' || NEEDS_NO_FILE.has(command)) return words
+  if (words.some((word) => typeof word === 'string' && word.split('=')[0] === flag)) return words
   // What follows a pipe or a redirection is not ours.
   const end = words.findIndex((word) => typeof word !== 'string' && /^[|>]/.test(word.syntax))
   return words.toSpliced(end === -1 ? words.length : end, 0, flag, ...values)

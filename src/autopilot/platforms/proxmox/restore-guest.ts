@@ -19,7 +19,7 @@ import {guestSelector, type ServiceSettings} from '../../core/settings/settings.
 import {PoolGuard} from '../../../services/storage/pool-guard.js'
 import {readUpid} from '../../../domain/task/upid.js'
 import {OTHER_STORAGE} from '../../../services/backup/plan-restore.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {sentences, homelab, prose} from '../../../domain/text/advice.js'
 
 interface GuestChoice
   extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'testRecord'> {
@@ -80,7 +80,10 @@ export function withOwnFlags<F extends Failure>(failed: F): F {
   if (failed.details?.['safetyCopy'] !== undefined || !needsOtherFlags(failed)) return failed
   return {
     ...failed,
-    hint: prose`For more options, restore the archive directly: ${homelab`proxmox backup restore --help`}`,
+    hint: sentences(
+      failed.hint === OTHER_STORAGE && prose`See: ${homelab`proxmox storage list`}`,
+      prose`For more options, restore the archive directly: ${homelab`proxmox backup restore --help`}`,
+    ),
   }
 }
 

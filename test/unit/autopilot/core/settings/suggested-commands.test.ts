@@ -8,6 +8,7 @@ describe('suggested commands', () => {
     expect(String(forConfigFile(forConfigFile(text, 'a b'), 'a b'))).to.equal(
       "Run: homelab autopilot resume 1 --file 'a b' && homelab autopilot logs --file 'a b' | less. Or: homelab doctor",
     )
+    expect(String(forConfigFile(homelab`autopilot logs --file=a`, 'a'))).to.equal('homelab autopilot logs --file=a')
     expect(forConfigFile(text, undefined)).to.deep.equal(text)
   })
 

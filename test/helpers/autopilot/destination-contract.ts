@@ -4,6 +4,8 @@ import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/co
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
 import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
 import {isUnreachableFailure} from '../../../src/autopilot/core/settings/run.js'
+import {homelab} from '../../../src/domain/text/advice.js'
+import {plain} from '../cli/plain.js'
 import type {Failure} from '../../../src/domain/failure.js'
 
 type Awaitable<T> = Promise<T> | T
@@ -232,6 +234,15 @@ export function describeDestinationContract(
       await backUp(1)
       const [listed] = await list()
       expect(listed?.receipt).to.deep.include({...labelOf(1), ...SUMMARY})
+    })
+
+    it('a summary with a suggested command is complete in the first receipt and in later ones', async () => {
+      const upload = await succeeded((await fixture.open()).begin(labelOf(1), {isResumed: false}))
+      await succeeded(upload.write(await fixture.payload(1)))
+      const committed = await succeeded(upload.commit({...SUMMARY, warnings: [homelab`doctor`]}))
+      await upload.close()
+      for (const listed of [committed, ...(await list())])
+        expect(plain(listed.receipt)).to.deep.include({...SUMMARY, warnings: ['homelab doctor']})
     })
 
     it('an upload that is closed without a commit leaves no replica', async () => {

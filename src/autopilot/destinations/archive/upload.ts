@@ -205,7 +205,8 @@ function manifestOf({at, label, options}: UploadContext, pending: Pending, summa
     opaque: pending.list === undefined ? true : undefined,
     volume: options.original?.volume,
     notes: options.original?.notes,
-    summary,
+    // The first receipt is parsed from this object, so its advice must be text already, as it is in the file.
+    summary: JSON.parse(JSON.stringify(summary)),
   }
 }
 

@@ -32,7 +32,7 @@ describe('logging in', () => {
 
   it('wraps the text about an untrusted certificate, and shows it even with --quiet', async () => {
     const {stderr} = await runCommand(login('--user', 'root@pam', '--quiet'), {terminalWidth: 80})
-    expect(stderr).to.contain('To compare the fingerprint, run on the node:\n  openssl s_client')
+    expect(stderr).to.contain('To compare the fingerprint, run on the node:\n    openssl s_client')
   })
 
   it('login tests the token, stores its secret separately, and never prints it', async () => {

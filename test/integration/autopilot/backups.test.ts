@@ -238,7 +238,8 @@ describe('autopilot', () => {
     expect(stderr).to.contain('has a date in the future')
     await run('backup', 'run')
     const right = await run('backup', 'restore', 'photos', '--to', `${home}/right`)
-    expect([right.exitCode, right.stderr]).to.deep.equal([0, ''])
+    expect(right.exitCode).to.equal(0)
+    expect(right.stderr).to.match(/^warning: skipped the newer backup .*its date is in the future.*\n$/)
   })
 
   describe('with backups from another machine or service', () => {
@@ -625,7 +626,7 @@ describe('autopilot', () => {
   it('init names the new config file in the command that it suggests', async () => {
     const flags = ['--file', 'my lab.yaml', '--root', 'backups', '--backend', 'restic']
     const {stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
-    expect(stdout).to.contain("homelab autopilot recovery-kit --file 'my lab.yaml'")
+    expect(stdout).to.contain("homelab autopilot recovery-kit --html --file 'my lab.yaml' > kit.html")
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml'\n")
   })
 

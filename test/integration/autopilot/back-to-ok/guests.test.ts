@@ -50,7 +50,7 @@ describe('the way back to ok: Proxmox guests', () => {
       changeGuest({mp0: 'local-lvm:vm-200-disk-1,mp=/data,backup=0,size=1G'})
       await night(10)
     },
-    follow: (advice) => advice.run('proxmox lxc config set'),
+    follow: (advice) => advice.run('proxmox lxc disk set'),
     nextRun: night,
   })
 

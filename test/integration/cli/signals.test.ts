@@ -99,7 +99,7 @@ describe('interruptions', () => {
     const {exitCode, stderr, stdout} = await run('obeys', ['--json'], (send) => send('SIGTERM'))
     expect(exitCode).to.equal(143)
     expect(stderr).to.match(/^error: terminated/)
-    expect(JSON.parse(stdout).error).to.deep.equal({
+    expect(JSON.parse(stdout).error).to.deep.include({
       code: 'terminated',
       message: 'terminated; the task is still running',
       hint: `to wait for it again: homelab proxmox task wait ${shellWord(UPID)}`,

@@ -167,11 +167,11 @@ describe('vm import', () => {
   })
 
   it('an OVA file is refused if it has a wrong checksum, no working storage or two disks on one slot', async () => {
-    const refusal = async (flags: string) => (await run(`vm import a.ova ${flags} ${TARGET}`)).json().error.message
+    const refusal = async (flags: string) => (await run(`vm import a.ova ${flags} ${TARGET}`)).stderr
     fs.writeFileSync(path.join(folder, 'a.ova'), await ovaFile())
     expect(await refusal(`--checksum md5:${'0'.repeat(32)}`)).to.contain('checksum')
     expect(count('/upload')).to.equal(0)
-    expect(await refusal('--node pve3')).to.match(/needs a file-based storage.*set local --content \S*iso\S*,images/)
+    expect(await refusal('--node pve3')).to.match(/needs a file-based storage.*set local --add-content images/s)
     const disks = [3, 4].map((controller) => ({controller: controller as 3 | 4, unit: 0}))
     fs.writeFileSync(path.join(folder, 'a.ova'), await ovaFile(ovfDescriptor(disks)))
     expect(await refusal('--node pve1')).to.contain('two disks on scsi0')

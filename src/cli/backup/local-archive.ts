@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {Result, ResultAsync} from 'neverthrow'
+import {err, ok, Result, ResultAsync} from 'neverthrow'
 import {renameWhenClosed, replaceFile} from '../../config/replace-file.js'
-import type {Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {LocalArchive} from '../../services/backup/download.js'
 import {unreadable} from '../../services/file/hashed-source.js'
@@ -10,15 +10,31 @@ import {checkUnused, unwritable} from './download.js'
 
 const PRIVATE = 0o600
 /** Windows has no `O_NOFOLLOW`, but creating a link needs a privilege there. */
-const OPEN_PARTIAL = fs.constants.O_CREAT | fs.constants.O_RDWR | (fs.constants.O_NOFOLLOW ?? 0)
+const NO_FOLLOW = fs.constants.O_NOFOLLOW ?? 0
+const OPEN_PARTIAL = fs.constants.O_CREAT | fs.constants.O_RDWR | NO_FOLLOW
 
-/** Reads `ARCHIVE.notes`, the file in which Proxmox VE also keeps the notes. Returns undefined if there is none. */
+/**
+ * Reads `ARCHIVE.notes`, the file in which Proxmox VE also keeps the notes. Returns undefined if there is none. Fails
+ * with `refused` for a link: the folder may come from a stranger, and an upload shows the notes to the server's users.
+ */
 export function readNotes(archive: string): Result<string | undefined, Failure> {
   const file = `${archive}.notes`
-  return Result.fromThrowable(
-    () => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined),
-    (error) => unreadable(file, error),
-  )()
+  try {
+    const stats = fs.lstatSync(file, {throwIfNoEntry: false})
+    if (stats === undefined) return ok(undefined)
+    if (!stats.isFile())
+      return fail('refused', `${file} is a link, or not a regular file`, {
+        hint: 'Delete it, or replace it with a text file',
+      })
+    const descriptor = fs.openSync(file, fs.constants.O_RDONLY | NO_FOLLOW)
+    try {
+      return ok(fs.readFileSync(descriptor, 'utf8'))
+    } finally {
+      fs.closeSync(descriptor)
+    }
+  } catch (error) {
+    return err(unreadable(file, error))
+  }
 }
 
 /**

@@ -81,6 +81,14 @@ describe('backup download and upload', () => {
     expect(await run(0, 'backup show dns')).to.include({notes: 'é\nsecond', protected: false})
   })
 
+  it('does not upload a file that the notes link to', async () => {
+    await run(0, 'backup download dns')
+    fs.writeFileSync(at('key'), 'private')
+    fs.rmSync(at(`${name}.notes`))
+    fs.symlinkSync(at('key'), at(`${name}.notes`))
+    expect((await run(8, `backup upload ${name} --storage local`)).error.message).to.contain('is a link')
+  })
+
   it('deletes a partial download with wrong data', async () => {
     for (const content of ['x', 'x'.repeat(100_000)]) {
       fs.writeFileSync(at(`${name}.part`), content)

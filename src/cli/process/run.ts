@@ -1,5 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
+import {MIB} from '../../domain/units.js'
 import type {Runtime} from './runtime.js'
 import type {ShellCommand} from './shell.js'
 
@@ -8,6 +9,7 @@ export interface ProcessPlan extends ShellCommand {
   readonly stdin: AsyncIterable<Uint8Array> | 'none' | 'pass'
   /** `pass`: the program writes to our stdout; `keep`: its output is returned at the end; a function receives it in pieces. */
   readonly stdout: 'keep' | 'pass' | ((bytes: Uint8Array) => Promise<void>)
+  /** `keep` returns only the last MiB, because a hostile machine can send error output without end. */
   readonly stderr: 'keep' | 'pass'
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>
@@ -63,7 +65,7 @@ async function start(runtime: Runtime, plan: ProcessPlan): Promise<ProcessEnd> {
     const [{code, signal}, stdout, stderr] = await Promise.all([
       ended,
       drain(child.stdout, plan.stdout === 'pass' ? (bytes) => runtime.stdout.write(bytes) : plan.stdout),
-      drain(child.stderr, plan.stderr === 'pass' ? (bytes) => runtime.stderr.write(bytes) : 'keep'),
+      plan.stderr === 'pass' ? drain(child.stderr, (bytes) => runtime.stderr.write(bytes)) : tail(child.stderr, MIB),
       feed(child.stdin, plan.stdin === 'pass' ? runtime.stdin : plan.stdin, ended),
     ])
     return {exitCode: code ?? 128 + (signal === null ? 0 : constants.signals[signal]), stdout, stderr}
@@ -84,6 +86,12 @@ async function drain(
   }
 
   return Buffer.concat(kept)
+}
+
+async function tail(stream: AsyncIterable<Uint8Array> | null, maxBytes: number): Promise<Uint8Array> {
+  let kept = Buffer.alloc(0)
+  for await (const chunk of stream ?? []) kept = Buffer.concat([kept, chunk]).subarray(-maxBytes)
+  return kept
 }
 
 /** Sends the input to the program. The program may exit, or close its stdin, before it has read everything. */

@@ -17,6 +17,12 @@ describe('local programs', () => {
     expect((await run('kill -TERM $$'))._unsafeUnwrap()).to.deep.equal([143, '', ''])
   })
 
+  it('only the last MiB of the error output is kept, but all of the output', async () => {
+    const flood = 'head -c 3000000 /dev/zero'
+    const [, stdout, stderr] = (await run(`${flood}; ${flood} >&2; printf end >&2`))._unsafeUnwrap().map(String)
+    expect([stdout!.length, stderr!.length, stderr!.slice(-3)]).to.deep.equal([3_000_000, 1024 * 1024, 'end'])
+  })
+
   it('a program may read all or part of its input', async () => {
     expect((await run('cat', {stdin: typed('a', 'b')}))._unsafeUnwrap()).to.deep.equal([0, 'ab', ''])
     const endless = Readable.from(

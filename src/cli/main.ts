@@ -10,6 +10,7 @@ import {hasRemoteArguments} from './remote-command.js'
  * so the value stays well below the 3 s that a connection to Proxmox VE may take.
  */
 const ADDRESS_ATTEMPT_MS = 1000
+const TOP_LEVEL = /^(auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top)\b/
 
 /**
  * Runs a command line, and sets the exit code of the process.
@@ -52,8 +53,9 @@ function expandShortForms(argv: readonly string[]): string[] {
   const [first, ...rest] = argv
   if (first === 'version') return ['--version', ...rest]
   if (first === 'whoami') return ['auth', 'status', ...rest]
-  const isFull = /^(-|(auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top)\b)/
-  const words = first === undefined || isFull.test(first) ? [...argv] : ['proxmox', ...argv]
+  // The word is optional, so people also type it before commands that are not below it.
+  if (first === 'proxmox' && TOP_LEVEL.test(rest[0] ?? '')) return expandShortForms(rest)
+  const words = first === undefined || first.startsWith('-') || TOP_LEVEL.test(first) ? [...argv] : ['proxmox', ...argv]
   return words[0] === 'proxmox' && words[1] === 'api' ? ['proxmox', 'api', ...withMethod(words.slice(2))] : words
 }
 

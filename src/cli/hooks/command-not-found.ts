@@ -23,8 +23,8 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
   const known = tree.known(words)
-  // This command takes no arguments, and reports that itself.
-  if (tree.isCommand(known)) {
+  // The command's parser reports the surplus words. Nothing else may run from here, because a leading -c is gone.
+  if (words.length > known.length && tree.refusesArguments(known)) {
     await config.runCommand(tree.inFull(known).join(':'), [...words.slice(known.length), ...rest])
     throw new Errors.ExitError(2)
   }
@@ -78,6 +78,11 @@ class CommandTree {
 
   isCommand(path: Path): boolean {
     return this.#commands.has(path.join(' ')) || path[0] === '--version'
+  }
+
+  refusesArguments(path: Path): boolean {
+    const command = this.#commands.get(path.join(' '))
+    return command !== undefined && command.strict !== false && Object.keys(command.args).length === 0
   }
 
   /** The existing words at the start of the command line. */

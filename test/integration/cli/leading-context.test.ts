@@ -15,6 +15,8 @@ describe('a context before the command', () => {
     'vm exec db -- sh -c id': 'proxmox vm exec --context=attic db -- sh -c id',
     'vm ssh db uptime': 'proxmox vm ssh --context=attic db uptime',
     'api -X POST /pools': 'proxmox api post /pools --context=attic',
+    'proxmox doctor': 'doctor --context=attic',
+    'proxmox auth logout': 'auth logout --context=attic',
     whoami: 'auth status --context=attic',
   }))
     it(`stays our own flag in ${typed}`, () => {

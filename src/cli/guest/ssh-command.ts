@@ -86,7 +86,9 @@ export abstract class GuestSshCommand extends BaseCommand {
     const {address, insteadOf} = await this.unwrap(addresses.first(guest, request.filter))
     if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
     const target = targetAt(address.address)
-    const known = await this.knownHost(guest, address, words)
+    const hostKeys = new HostKeyService(await this.pve(), (await this.settings()).ssh)
+    if (jump !== undefined) await this.unwrap(hostKeys.checkJumpTarget(guestLabel(guest), target.host))
+    const known = await this.knownHost(hostKeys, guest, address, words)
     const config = known === undefined ? {} : hostKeyOptions(known, await ssh.effectiveSettings(target, userOptions))
     const options = {...userOptions, config}
     if (flags['dry-run']) {
@@ -127,14 +129,15 @@ export abstract class GuestSshCommand extends BaseCommand {
 
   /** Refreshes the guest's stored host keys. Returns undefined to leave the check to the user's own files. */
   private async knownHost(
+    hostKeys: HostKeyService,
     guest: Guest,
     address: GuestAddress,
     words: readonly string[],
   ): Promise<KnownHost | undefined> {
     // Our alias and our file only work together.
     if (setsOption(words, 'HostKeyAlias') || setsOption(words, 'UserKnownHostsFile')) return undefined
-    const {endpoints, ssh} = await this.settings()
-    const keys = await this.unwrap(new HostKeyService(await this.pve(), ssh).read(guest, address))
+    const {endpoints} = await this.settings()
+    const keys = await this.unwrap(hostKeys.read(guest, address))
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
     if ('doubt' in keys) {
       await this.warning(`${guestLabel(guest)}: ${keys.doubt}`)

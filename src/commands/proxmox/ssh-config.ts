@@ -36,24 +36,40 @@ export default class SshConfig extends HostsCommand {
   async run(): Promise<object> {
     const {flags} = await this.parse(SshConfig)
     const file = flags.to === undefined ? undefined : this.unwrap(SshConfigFile.at(flags.to, this.environment))
-    const list = await this.findHosts(flags)
+    const found = await this.findHosts(flags)
     const jump = this.unwrap(await jumpHostOf(this, flags.jump))
+    const service = new HostKeyService(await this.pve(), (await this.settings()).ssh)
+    const list = jump === undefined ? found : {...found, hosts: await this.jumpTargets(service, found.hosts)}
     // The block of such a guest would apply to its own ProxyCommand, which would start ssh without end.
     const namesake = list.hosts.find(({name}) => name.toLowerCase() === jump?.host.toLowerCase())
     if (namesake !== undefined)
       this.fail('conflict', `guest ${namesake.vmid} would get the name of the jump host, ${namesake.name}`, {
         hint: 'Choose another --suffix',
       })
-    const keyOptions = await this.keyOptions(list.hosts, flags.timeout)
+    const keyOptions = await this.keyOptions(service, list.hosts, flags.timeout)
     const text = sshConfig(list.hosts, keyOptions, jump && jumpOptions(jump))
     if (file === undefined) return this.present(list, {text, rows: list.hosts, verbatim: true})
     this.unwrap(file.write(text, list.complete))
     return this.present(list, {text: `wrote ${counted(list.hosts.length, 'host')} to ${file.path}`, rows: list.hosts})
   }
 
+  private async jumpTargets(service: HostKeyService, hosts: readonly Host[]): Promise<Host[]> {
+    const targets: Host[] = []
+    for (const host of hosts) {
+      const checked = await service.checkJumpTarget(host.name, host.address)
+      if (checked.isOk()) targets.push(host)
+      else await this.warning(`${checked.error.message}, so it is left out`)
+    }
+
+    return targets
+  }
+
   /** Refreshes the stored host keys, and returns the options that use them, by VMID. */
-  private async keyOptions(hosts: readonly Host[], timeoutMs?: number): Promise<Map<number, Record<string, string>>> {
-    const service = new HostKeyService(await this.pve(), (await this.settings()).ssh)
+  private async keyOptions(
+    service: HostKeyService,
+    hosts: readonly Host[],
+    timeoutMs?: number,
+  ): Promise<Map<number, Record<string, string>>> {
     const knownHosts = new KnownHosts(this.environment, (await this.settings()).endpoints)
     const ssh = new Ssh(this.runtime, await this.pve())
     const options = new Map<number, Record<string, string>>()

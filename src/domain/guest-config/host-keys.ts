@@ -29,13 +29,17 @@ export function addressDoubt(
   nodeAddresses: readonly string[],
 ): string | undefined {
   const reported = parseCidr(address)
-  const isReported = (text: string) => isSameIp(parseCidr(text), reported)
-  if (nodeAddresses.some(isReported)) return 'a node has that address'
-  if (cards.some(({addresses}) => addresses.some(isReported))) return undefined
+  if (includesAddress(nodeAddresses, address)) return 'a node has that address'
+  if (cards.some(({addresses}) => includesAddress(addresses, address))) return undefined
   // A static IPv6 address does not rule out DHCP for IPv4. The guest can claim any NIC, so all must be static.
   const isStatic = ({addresses}: ConfiguredCard) =>
     addresses.some((text) => reported?.family === 6 || parseCidr(text)?.family === 4)
   return cards.every(isStatic) ? 'its configuration does not have that address' : undefined
+}
+
+/** True if a list has an IP address, in any spelling. */
+export function includesAddress(addresses: readonly string[], address: string): boolean {
+  return addresses.some((text) => isSameIp(parseCidr(text), parseCidr(address)))
 }
 
 function isSameIp(a: IpAddress | undefined, b: IpAddress | undefined): boolean {

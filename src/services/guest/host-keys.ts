@@ -1,9 +1,10 @@
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
 import {cardsOf, type GuestAddress} from '../../domain/guest/address.js'
 import {
   addressDoubt,
   HOST_KEY_FILES,
+  includesAddress,
   instanceOf,
   parseHostKey,
   type GuestInstance,
@@ -58,6 +59,17 @@ export class HostKeyService extends Service {
         instance: instanceOf(guest, config),
         keys: source === 'agent' ? await this.askAgent(guest, timeoutMs) : [],
       }
+    })
+  }
+
+  /**
+   * Fails with `refused` for the address of a node. Whoever uses a jump host may log in to the nodes and knows their
+   * keys, so a command for the guest would run there without a question.
+   */
+  async checkJumpTarget(guestName: string, address: string): Promise<Result<void, Failure>> {
+    if (!includesAddress(await this.nodeAddresses(), address)) return ok()
+    return fail('refused', `${guestName} reports ${address}, which is the address of a node`, {
+      hint: "Correct the guest's network, or choose another of its addresses with --cidr",
     })
   }
 

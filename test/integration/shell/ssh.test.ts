@@ -124,6 +124,18 @@ describe('the login of vm ssh', () => {
     )
   })
 
+  it("the jump host is never used for a guest that reports a node's address", async () => {
+    const nodes = cluster.simulator.world.store.of('nodes')
+    const {ip} = nodes.get('pve2')!
+    nodes.update('pve2', {ip: '10.0.0.101'})
+    const direct = await preview('--jump', '--', '-o', 'HostKeyAlias=own')
+    const config = await cluster.run(['ssh-config', '--jump'])
+    nodes.update('pve2', {ip})
+    expect(direct.exitCode).to.equal(8)
+    expect(config.stdout).to.contain('Host dns').and.not.to.contain('10.0.0.101')
+    expect(config.stderr).to.contain('address of a node')
+  })
+
   it('only options before the remote command set the user', () => {
     for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id'])
       expect(setsOption(line.split(' '), 'User'), line).to.equal(true)

@@ -9,6 +9,7 @@ target=${2:?$usage}
 backup_storage=${BACKUP_STORAGE:-local} # On the old server; not a Proxmox Backup Server.
 disk_storage=${DISK_STORAGE:-}          # On the new server. Default: the storages with the same names.
 folder=${FOLDER:-.}                     # On this machine, with space for the archive.
+node_access=${NODE_ACCESS:-no}          # With yes, the guest keeps options that give it access to the new node.
 
 old() { homelab proxmox "$@"; }
 new() { homelab --context "$target" proxmox "$@"; }
@@ -34,6 +35,16 @@ mounts=$(old "$kind" config show "$vmid" --jq '
   .config | [(keys[] | select(startswith("virtiofs"))), (.lxc // "" | scan("lxc.mount.entry: /(?!dev/|proc/|sys/)\\S*"))]
   | join(", ")')
 [[ -z $mounts ]] || refuse "its backup would leave out $mounts. Remove them first."
+
+# The restore of an upload asks before it takes these.
+options=$(old "$kind" config show "$vmid" --jq '
+  .config | [
+    (keys[] | select(test("^(args|hookscript|(dev|hostpci|parallel|usb)[0-9]+)$"))),
+    (to_entries[] | select(.value | tostring | test("^(file=)?/")) | .key),
+    (select(.features // "" | test("^((nesting|keyctl)=[01],?)*$") | not) | "features"),
+    (select(.rootfs and .unprivileged != true) | "privileged")
+  ] | unique | join(", ")')
+[[ -z $options || $node_access == yes ]] || refuse "it would get access to the new node ($options). To allow that, set NODE_ACCESS=yes."
 
 for other_kind in vm lxc; do
   namesakes=$(new "$other_kind" list --selector "name=$name" --jq length)
@@ -66,7 +77,7 @@ backup=$(old backup run "$vmid" --storage "$backup_storage" --jq .volume)
 archive=$(old backup download "$backup" --to "$folder" --jq .path)
 upload=$(new backup upload "$archive" --jq .volume)
 # There are no bind mounts, so --keep-mounts only keeps raw LXC options, such as ID maps.
-new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts ${disk_storage:+--storage "$disk_storage"} --jq .vmid)
+new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts ${options:+--yes} ${disk_storage:+--storage "$disk_storage"} --jq .vmid)
 
 # Both guests have the same addresses, so only one may ever run.
 old "$kind" config set "$vmid" onboot=no

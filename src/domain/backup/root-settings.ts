@@ -73,6 +73,11 @@ export function nodeAccess(type: GuestType, values: Values): string[] {
   return [...new Set([...rootSettings(type, values), ...linesOf(values, keys)])]
 }
 
+/** Like `nodeAccess`, but without the two features that most containers have, which give no access to the node. */
+export function riskySettings(type: GuestType, values: Values): string[] {
+  return nodeAccess(type, values).filter((line) => !/^features: (?:(?:nesting|keyctl)=[01],?)+$/.test(line))
+}
+
 /** Returns the folder or device of the node that a mount point of a container uses. */
 export function hostPath(key: string, value: string): string | undefined {
   if (!/^(?:rootfs|mp\d+)$/.test(key)) return undefined

@@ -1,5 +1,6 @@
 import {isSecretKey} from '../guest-config/keys.js'
 import {MASK} from '../guest-config/config.js'
+import type {GuestType} from '../guest.js'
 
 /** The configuration of a guest in a backup. */
 export interface SavedConfig {
@@ -29,6 +30,15 @@ export function parseSavedConfig(text: string): SavedConfig {
   const {description: own, ...rest} = values
   const description = own ?? (notes.length > 0 ? notes.join('\n').trimEnd() : undefined)
   return {values: rest, ...(description !== undefined && description !== '' && {description})}
+}
+
+/**
+ * True if a configuration has lines that vzdump does not write, such as `[PENDING]` or `lxc.hook.start = …`.
+ * `parseSavedConfig` skips them, but Proxmox VE may apply them.
+ */
+export function hasHiddenSettings(type: GuestType, text: string): boolean {
+  const unparsed = text.split('\n').filter((line) => !/^(?:\s*$|#|[A-Za-z][\w.-]*:)/.test(line))
+  return unparsed.some((line) => type !== 'qemu' || !/^\[special:(?:cloudinit|fleecing)\]$/.test(line))
 }
 
 /** Hides passwords, even though they are hashed. */

@@ -16,7 +16,7 @@ import {startMemory} from '../../domain/placement/facts.js'
 import {missing} from '../../domain/placement/new-guest.js'
 import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
-import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
+import {hasHiddenSettings, parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -68,7 +68,9 @@ export class RestorePreparation extends Service {
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = storages.flatMap((storage) => unknownStorage(storage, resources.storages) ?? [])[0]
       if (unknown !== undefined) return err(unknown)
-      const saved = parseSavedConfig(yield* this.#backups.config(backup.node, backup.volume))
+      const text = yield* this.#backups.config(backup.node, backup.volume)
+      if (backup.uploaded && hasHiddenSettings(type, text)) return err(editedUpload(backup))
+      const saved = parseSavedConfig(text)
       const wanted = {...saved, values: withoutKeys(saved.values, request.recovery?.without ?? [])}
       const planned = yield* planRestore(
         type,
@@ -358,6 +360,17 @@ function uploadInPlace(backup: Backup): Failure {
     hint: uploadHint(backup),
     details: {volume: backup.volume, reason: 'other-guest'},
   })
+}
+
+function editedUpload({volume}: Backup): Failure {
+  return failure(
+    'refused',
+    `the configuration in ${volume} has lines that vzdump does not write, and cannot be checked`,
+    {
+      hint: 'If you trust the archive, use qmrestore or pct restore on the node',
+      details: {volume},
+    },
+  )
 }
 
 function uploadHint({volume}: Backup): Prose {

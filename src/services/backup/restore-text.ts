@@ -3,6 +3,7 @@ import {differenceText} from '../../domain/backup/differences.js'
 import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {utcText} from '../../domain/time/zone.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {settingNames} from '../../domain/backup/root-settings.js'
 import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
@@ -27,7 +28,7 @@ export function restoreSteps(prepared: PreparedRestore): string {
           ...(safetyCopy ? [`make a safety copy on ${safetyStorage}`] : []),
           `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
         ]),
-    ...(route.via === 'ssh' ? rootSteps(node, route.nodeAccess) : []),
+    ...(route.via === 'ssh' ? rootSteps(node, route.nodeAccess) : accessSteps(prepared)),
     ...Object.keys(plan.attach).map((key) => `attach ${key} again`),
     ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
     ...(start ? ['start the guest'] : []),
@@ -36,11 +37,15 @@ export function restoreSteps(prepared: PreparedRestore): string {
 
 /** The question before a restore, with the name that the user has to type; undefined if it needs no confirmation. */
 export function restoreQuestion({
+  needsConsent = [],
   space,
   target,
 }: Partial<PreparedRestore>): {question: string; name?: string} | undefined {
   if (target !== undefined) return {question: `Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
-  return space?.mayNotFit === true ? {question: 'The data may not fit. Restore anyway?'} : undefined
+  const risks: string[] = []
+  if (needsConsent.length > 0) risks.push(`The upload can take over the node (${settingNames(needsConsent)}).`)
+  if (space?.mayNotFit === true) risks.push('The data may not fit.')
+  return risks.length === 0 ? undefined : {question: `${risks.join(' ')} Restore anyway?`}
 }
 
 /** The first step of a restore over a running guest, which may be the VPN gateway or the tunnel that the login uses. */
@@ -52,6 +57,14 @@ export function stopStep(guest: Guest): string {
 export function rootSteps(node: string, settings: readonly string[]): string[] {
   const heading = `run the restore as root over SSH; these settings from the backup give the guest access to ${node}:`
   return [heading, ...settings.map((line) => `  ${line}`)]
+}
+
+function accessSteps({node, nodeAccess}: PreparedRestore): string[] {
+  if (nodeAccess.length === 0) return []
+  return [
+    `keep these settings from the backup, which give the guest access to ${node}:`,
+    ...nodeAccess.map((line) => `  ${line}`),
+  ]
 }
 
 export function restoredText(restored: RestoreFacts): Prose {

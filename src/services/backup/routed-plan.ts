@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Backup} from '../../domain/backup/backup.js'
 import type {RestoreKind, RestoreTarget} from '../../domain/backup/restore-plan.js'
-import {passedThroughDisks, virtualPorts} from '../../domain/backup/root-settings.js'
+import {passedThroughDisks, riskySettings, settingNames, virtualPorts} from '../../domain/backup/root-settings.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
@@ -79,14 +79,29 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
     })
     if (route.via === 'refused') return err(route.failure)
     const rawMount = keepsMounts ? undefined : Object.keys(saved.values).find((key) => key.startsWith('lxc.mount'))
-    if (rawMount !== undefined && !request.isIsolatedLater && (route.via === 'ssh' || (await isRootLogin(pve))))
-      return err(sharedMount(rawMount, saved))
+    const hasRawOptions = Object.keys(saved.values).some((key) => key.startsWith('lxc.'))
+    // A restore as root cannot omit raw LXC options.
+    const keepsRawOptions = hasRawOptions && (route.via === 'ssh' || (await isRootLogin(pve)))
+    if (rawMount !== undefined && !request.isIsolatedLater && keepsRawOptions) return err(sharedMount(rawMount, saved))
     const warnings = detached.map(
       ([key, value]) => `${key} (${readDisk(type, key, value).volume} of the node) will not be attached`,
     )
     const programs = route.via === 'ssh' ? route.nodeAccess.filter((line) => RUNS_ON_NODE.test(line)) : []
     warnings.push(...programs.map((line) => `this setting from the backup runs as root on ${node}: ${line}`))
-    return ok({...placed, plan: {...plan, parameters, attach}, route, warnings: [...placed.warnings, ...warnings]})
+    const omitted = [...unwanted, ...dropped].filter((key) => key !== 'lxc' || !keepsRawOptions)
+    const nodeAccess = riskySettings(type, withoutKeys(saved.values, omitted))
+    // A restore test removes such settings before it starts the guest.
+    const foreign = backup.uploaded && !request.isIsolatedLater ? nodeAccess : []
+    if (foreign.length > 0) warnings.push(`the upload gives the guest access to ${node}: ${settingNames(foreign)}`)
+    const needsConsent = foreign.filter((line) => request.keepMounts !== true || !/^(?:lxc\.|mp\d)/.test(line))
+    return ok({
+      ...placed,
+      plan: {...plan, parameters, attach},
+      route,
+      nodeAccess,
+      needsConsent,
+      warnings: [...placed.warnings, ...warnings],
+    })
   })
 }
 

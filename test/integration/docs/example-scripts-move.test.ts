@@ -32,9 +32,9 @@ describe('the example script that moves a guest between servers with the same VM
 
   const onSource = stepsOn(() => scripts.cluster)
   const onTarget = stepsOn(() => target)
-  function move(guest: string, exitCode = 0) {
+  function move(guest: string, exitCode = 0, variables = {}) {
     const noLogin = Object.fromEntries(Object.keys(scripts.cluster.env).map((name) => [name, '']))
-    const env = {...noLogin, HOMELAB_CONFIG_DIR: scripts.home.path}
+    const env = {...noLogin, ...variables, HOMELAB_CONFIG_DIR: scripts.home.path}
     return scripts.run('move-guest', {args: [guest, 'new'], env, exitCode})
   }
 
@@ -78,6 +78,16 @@ describe('the example script that moves a guest between servers with the same VM
     expect((await move('dns')).stdout)
       .to.contain('off on both servers')
       .and.contain('lxc start 104')
+  })
+
+  it('asks for consent to options that reach into the node before it shuts the guest down', async () => {
+    configure(scripts.cluster, 100, {args: '-no-hpet'})
+    configure(scripts.cluster, 200, {features: 'nesting=1,mount=nfs', unprivileged: 0})
+    expect((await move('db', 8)).stderr).to.contain('args')
+    expect((await move('dns', 8)).stderr).to.contain('features, privileged')
+    expect(scripts.cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+    await move('db', 0, {NODE_ACCESS: 'yes'})
+    expect(guestsOf(target).get(104)!.config).to.include({args: '-no-hpet'})
   })
 
   it('changes nothing if data would be left out, or if HA manages the guest', async () => {

@@ -1,6 +1,6 @@
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
 import type {Backup as Volume} from '../../../domain/backup/backup.js'
-import {nodeAccess, settingNames} from '../../../domain/backup/root-settings.js'
+import {riskySettings, settingNames} from '../../../domain/backup/root-settings.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
@@ -176,9 +176,6 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
 export function startRisk(guest: Pick<StoredGuest, 'savedConfig' | 'type'>): string | undefined {
   const values = valuesOf(guest)
   if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
-  // Most containers have these two features, which give no access to the node.
-  const settings = nodeAccess(guest.type, values).filter(
-    (line) => !/^features: (?:(?:nesting|keyctl)=[01],?)+$/.test(line),
-  )
+  const settings = riskySettings(guest.type, values)
   return settings.length === 0 ? undefined : `its backup gives it access to the node (${settingNames(settings)})`
 }

@@ -1,0 +1,65 @@
+import {expect} from 'chai'
+import {okAsync} from 'neverthrow'
+import sinon from 'sinon'
+import {BackupRepository} from '../../../src/repositories/storage/backups.js'
+import {withUploadMark} from '../../../src/domain/backup/upload-mark.js'
+import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+
+describe('a backup with settings that reach into the node', () => {
+  let cluster: TestCluster
+  beforeEach(async () => (cluster = await startCluster()))
+  afterEach(() => {
+    sinon.restore()
+    return cluster.stop()
+  })
+
+  async function run(exitCode: number, line: string, ...words: string[]): Promise<string> {
+    const {stderr, stdout, ...outcome} = await cluster.run([...line.split(' '), ...words])
+    expect(outcome.exitCode, stdout + stderr).to.equal(exitCode)
+    return stdout + stderr
+  }
+
+  async function backUp(vmid: number, config: GuestConfig): Promise<string> {
+    const guests = cluster.simulator.world.store.of('guests')
+    guests.update(vmid, {config: {...guests.get(vmid)!.config, ...config}})
+    return (await cluster.run(`backup run ${vmid} --storage nas --json`.split(' '))).json().volume
+  }
+
+  async function upload(vmid: number, config: GuestConfig): Promise<string> {
+    const volume = await backUp(vmid, config)
+    await run(0, `api put /nodes/pve1/storage/nas/content/${volume} -d`, `notes=${withUploadMark('')}`)
+    return volume
+  }
+
+  it('the plan names the settings of an own backup, and the restore does not ask', async () => {
+    const line = `backup restore ${await backUp(100, {args: '-S'})} --as copy`
+    expect(await run(0, line, '--dry-run')).to.contain('args: -S')
+    await run(0, line)
+  })
+
+  it('the settings of an upload need --yes', async () => {
+    const line = `backup restore ${await upload(100, {args: '-S'})} --as copy --keep-mounts`
+    expect(await run(2, line)).to.contain('args')
+    await run(5, 'vm show copy')
+    expect(await run(0, line, '--yes')).to.contain('args')
+  })
+
+  it('an upload cannot hide settings in lines that the plan does not read', async () => {
+    await run(0, 'snapshot create db before')
+    const line = `backup restore ${await upload(100, {})} --as copy --dry-run`
+    await run(0, line)
+    const config = sinon.stub(BackupRepository.prototype, 'config')
+    for (const hidden of ['[PENDING]\nargs: -S', '[ ]\nargs: -S', 'lxc.hook.start = /bin/evil']) {
+      config.returns(okAsync(`name: db\n${hidden}\n`))
+      expect(await run(8, line)).to.contain('cannot be checked')
+    }
+  })
+
+  it('the raw options of an uploaded container need --keep-mounts, and its usual features nothing', async () => {
+    const volume = await upload(200, {features: 'nesting=1', lxc: [['lxc.hook.pre-start', '/bin/evil']] as never})
+    await run(0, 'lxc delete 200 --force --yes')
+    expect(await run(2, `backup restore ${volume}`)).to.contain('lxc.hook.pre-start')
+    await run(0, `backup restore ${volume} --keep-mounts`)
+  })
+})

@@ -265,7 +265,9 @@ describe('dashboard', () => {
     const get = (page: string, query: Record<string, string> = {}) =>
       fetch(`${login.origin}/services/photos/${page}?${new URLSearchParams(query)}`, {headers})
     const photos = path.join(home, 'photos')
-    const listed = await (await get('files')).text()
+    const question = await (await get('files')).text()
+    const [, backup] = /backup=([^"]+)">[^<]*without the 12 lost files/.exec(question)!
+    const listed = await (await get('files', {backup: backup!})).text()
     expect(listed).to.contain('trip/</a>').and.contain('cat.jpg')
     const trip = await (await get('files', {path: `${photos}/trip`})).text()
     expect(trip).to.contain('&lt;img src=x').and.not.contain('<img')
@@ -284,7 +286,8 @@ describe('dashboard', () => {
     // The target of a symbolic link is not in the backup.
     expect(await (await get('download', {path: `${photos}/trip/link`})).text()).not.to.contain('root:x')
     for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/'])
-      expect((await get('download', {path: outside})).ok, outside).to.equal(false)
+      expect((await get('download', {backup: backup!, path: outside})).ok, outside).to.equal(false)
+    expect((await get('download', {path: photos})).status, 'a download that needs a choice').to.equal(409)
     // The files are deleted once they were sent.
     await downloadsAreDeleted()
   })

@@ -39,6 +39,8 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     show(
       c,
       <BackupQuestionPage service={name} question={question} page={page} path={c.req.query('path')} clock={clock()} />,
+      // A script must not save the question as its file.
+      page === 'download' ? 409 : 200,
     )
 
   app.get('/services/:name/files', async (c) => {

@@ -239,10 +239,10 @@ export function describeDestinationContract(
     it('a summary with a suggested command is complete in the first receipt and in later ones', async () => {
       const upload = await succeeded((await fixture.open()).begin(labelOf(1), {isResumed: false}))
       await succeeded(upload.write(await fixture.payload(1)))
-      const committed = await succeeded(upload.commit({...SUMMARY, warnings: [homelab`doctor`]}))
+      const summary = {...SUMMARY, components: [{name: 'pve3', leftOut: 'offline', remedy: homelab`doctor`}]}
+      const committed = await succeeded(upload.commit(summary))
       await upload.close()
-      for (const listed of [committed, ...(await list())])
-        expect(plain(listed.receipt)).to.deep.include({...SUMMARY, warnings: ['homelab doctor']})
+      for (const listed of [committed, ...(await list())]) expect(plain(listed.receipt)).to.deep.include(plain(summary))
     })
 
     it('an upload that is closed without a commit leaves no replica', async () => {

@@ -118,9 +118,7 @@ export function alertAdvice(advice: Prose): AlertAdvice {
 const namesProgram = (text: Prose): boolean => /\bhomelab [a-z]/.test(String(text))
 
 function overwritesNothing(words: readonly Token[]): boolean {
-  const isListed = SAFE_COMMANDS.some((name) =>
-    `homelab ${name}`.split(' ').every((word, index) => words[index] === word),
-  )
+  const isListed = SAFE_COMMANDS.some((name) => name.split(' ').every((word, index) => words[index + 1] === word))
   return isListed && !words.some((word) => word === '--in-place' || word === '--force' || word === '--yes')
 }
 

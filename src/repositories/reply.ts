@@ -48,7 +48,7 @@ export function asGuestType(value: unknown): GuestType | undefined {
 export const record = z.custom<Record<string, unknown>>(isRecord, 'expected an object')
 export const records = z.array(record)
 /** Rejects shell syntax, except for the `>` in the ID of a task that reassigns a disk: `110-scsi1>109-scsi2`. */
-export const upidText = z.string().check(z.regex(/^UPID:[\w.-]+:(?:[^\s'"`\\$;&|<>]|>(?=\d+-[a-z]+\d*:))*$/))
+const upidText = z.string().check(z.regex(/^UPID:[\w.-]+:(?:[^\s'"`\\$;&|<>]|>(?=\d+-[a-z]+\d*:))*$/))
 export type Fields = z.infer<typeof record>
 
 /**

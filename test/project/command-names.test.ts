@@ -13,7 +13,7 @@ const READERS = {
   // Defines the words and the guest type.
   'cli/base-command.ts': 3,
   // Looks up remote commands, and names the command in usage errors and prompts.
-  'cli/command-parser.ts': 4,
+  'cli/command-parser.ts': 6,
   // Names the command in the history, and looks up its privileges.
   'cli/session.ts': 3,
 }

@@ -103,7 +103,7 @@ function expectedForms([issue]: readonly $ZodIssue[]): string[] {
   return inner.some((forms) => forms.length === 0) ? [] : inner.flat()
 }
 
-export function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
+function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce<unknown>(
     (value, part) => (value as Readonly<Record<PropertyKey, unknown>> | null | undefined)?.[part],
     root,

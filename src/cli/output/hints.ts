@@ -41,7 +41,7 @@ export class Hints {
     })
   }
 
-  /** Adapts the commands for this computer. Those for other places stay unchanged. */
+  /** Adapts the commands for this computer. Those for other machines stay unchanged. */
   adapt(text: Prose): Prose {
     return typeof text === 'string' ? text : mapCommands(text, (line) => this.#adaptLine(line))
   }

@@ -124,6 +124,18 @@ export function valueOfBoolean(word: string, line: CommandLine): Failure {
   })
 }
 
+/** The usage failure for words that a command does not take. */
+export function unexpectedArguments(values: readonly string[], line: CommandLine): Failure {
+  const message = `unexpected argument ${values.map((value) => `"${value}"`).join(', ')}`
+  return failure('usage', message, {hint: foreignValueHint(values[0] ?? '', line) ?? surplusHint(line)})
+}
+
+function surplusHint({args, command, flags}: CommandLine): Prose {
+  const help = prose`see ${homelab`${command} --help`}`
+  if (flags.includes('selector')) return prose`to filter: -l name=…, node=…, status=… or tag=…; ${help}`
+  return args.length === 0 ? prose`leave it out: ${homelab`${command}`}; ${help}` : help
+}
+
 interface OclifError extends Error {
   args?: {name?: string}[] | string[]
   flags?: string[]
@@ -169,19 +181,8 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
       return failure('usage', `missing ${names.join(' and ')}`, {hint: help})
     }
 
-    case 'UnexpectedArgsError': {
-      const values = (error.args ?? []).map(String)
-      const message = `unexpected argument ${values.map((value) => `"${value}"`).join(', ')}`
-      const foreign = foreignValueHint(values[0] ?? '', line)
-      if (foreign !== undefined) return failure('usage', message, {hint: foreign})
-      return failure('usage', message, {
-        hint: line.flags.includes('selector')
-          ? prose`to filter: -l name=…, node=…, status=… or tag=…; ${help}`
-          : line.args.length === 0
-            ? prose`leave it out: ${homelab`${line.command}`}; ${help}`
-            : help,
-      })
-    }
+    case 'UnexpectedArgsError':
+      return unexpectedArguments((error.args ?? []).map(String), line)
 
     case 'FlagInvalidOptionError': {
       const [, flag = '', value = '', options = ''] =

@@ -8,9 +8,10 @@ import {wantsErrorDocument} from '../output/format.js'
 import {Hints} from '../output/hints.js'
 import {reportFailure} from '../output/report.js'
 import {runtimeOf} from '../process/runtime.js'
+import {unexpectedArguments} from '../usage-errors.js'
 import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
 
-/** Reports an unknown command as a usage error, with a suggestion. */
+/** Reports an unknown command as a usage error, with a suggestion. It never runs a command, because a leading -c is gone. */
 const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const runtime = runtimeOf(config)
   const line = splitLeadingContexts(runtime.argv).rest
@@ -22,14 +23,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const rest = isTyped ? line.slice(typed.length) : argv
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
-  const known = tree.known(words)
-  // The command's parser reports the surplus words. Nothing else may run from here, because a leading -c is gone.
-  if (words.length > known.length && tree.refusesArguments(known)) {
-    await config.runCommand(tree.inFull(known).join(':'), [...words.slice(known.length), ...rest])
-    throw new Errors.ExitError(2)
-  }
-
-  const failed = unknownCommand(words, tree)
+  const failed = (await tree.surplusWords(words)) ?? unknownCommand(words, tree)
   await reportFailure(
     new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
@@ -80,9 +74,17 @@ class CommandTree {
     return this.#commands.has(path.join(' ')) || path[0] === '--version'
   }
 
-  refusesArguments(path: Path): boolean {
-    const command = this.#commands.get(path.join(' '))
-    return command !== undefined && command.strict !== false && Object.keys(command.args).length === 0
+  /** The failure for words after a command without arguments. oclif takes them for a part of the command's name. */
+  async surplusWords(words: Path): Promise<Failure | undefined> {
+    const known = this.known(words)
+    const argv = words.slice(known.length)
+    const command = this.#commands.get(known.join(' '))
+    if (command === undefined || argv.length === 0) return undefined
+    if (command.strict === false || Object.keys(command.args).length > 0) return undefined
+    // The manifest leaves out the flags.
+    const {baseFlags, flags} = await command.load()
+    const names = Object.keys({...baseFlags, ...flags})
+    return unexpectedArguments(argv, {command: this.inFull(known), flags: names, args: [], argv})
   }
 
   /** The existing words at the start of the command line. */

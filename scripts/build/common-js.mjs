@@ -9,10 +9,15 @@ import path from 'node:path'
 
 const URL_OF_FILE = '__fileUrl'
 
+/** The code cache reads ASCII, but esbuild keeps other characters in tagged templates and regular expressions. */
+function toAscii(code) {
+  return code.replaceAll(/[\u0080-\uFFFF]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
 /** @param {readonly import('esbuild').OutputFile[]} files ES modules */
 export async function commonJs(files) {
   for (const {path: file, text} of files) {
-    const {code} = await esbuild.transform(text, {
+    const transformed = await esbuild.transform(text, {
       ...(text.includes('import.meta.url') && {
         banner: `const ${URL_OF_FILE}=require("node:url").pathToFileURL(__filename).href;`,
         define: {'import.meta.url': URL_OF_FILE},
@@ -25,6 +30,7 @@ export async function commonJs(files) {
       supported: {'dynamic-import': false},
       target: 'node20.19',
     })
+    const code = toAscii(transformed.code)
     fs.mkdirSync(path.dirname(file), {recursive: true})
     // The first line is a content hash, so that startup need not compute it. CommonJS needs an explicit strict mode.
     fs.writeFileSync(file, `//${createHash('sha256').update(code).digest('hex')}\n"use strict";${code}`)

@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {fullWords} from '../../../src/cli/main.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 const JQ = 'use --jq EXPR to format the output; --json shows the available fields'
 const METHOD = 'the method is part of the command (get, post, put or delete): homelab proxmox api get PATH'
@@ -146,4 +147,11 @@ describe('flags of gh and kubectl', () => {
       expect(exitCode).to.equal(2)
       expect(stderr).to.include(`hint: ${hint}`)
     })
+})
+
+describe('hints of the built program', () => {
+  it('the build keeps non-ASCII characters in a hint that suggests a command', async () => {
+    const {stderr} = await runProcess(['vm', 'list', 'web'], {})
+    expect(stderr).to.contain('-l name=…, node=…')
+  })
 })

@@ -7,6 +7,12 @@ process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
 for (const name of ['CONTENT_TYPE', 'HOMELAB_CONTENT_TYPE']) delete process.env[name]
 // Windows would otherwise prefer an ssh.exe in the current folder, which may be somebody else's project.
 if (process.platform === 'win32') process.env.NoDefaultCurrentDirectoryInExePath = '1'
+try {
+  require('node:os').homedir()
+} catch {
+  // There is no HOME and no passwd entry. Docker uses / for such a user; in /tmp, others could plant a config file.
+  process.env.HOME = '/'
+}
 cacheCode()
 
 const argv = process.argv.slice(2)

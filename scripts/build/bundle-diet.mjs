@@ -83,6 +83,8 @@ export const patches = [
       ["await import('wsl-utils')", "require('wsl-utils')"],
       // oclif starts PowerShell to name the shell, which takes up to 2.6 s. Nothing reads that name.
       ['await determineWindowsShell()', "'unknown'"],
+      // This throws for a user without a passwd entry.
+      ['(0, node_os_1.userInfo)().shell', 'undefined'],
     ],
   },
   {

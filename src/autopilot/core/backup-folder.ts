@@ -1,6 +1,5 @@
 import {spawn} from 'node:child_process'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -138,7 +137,7 @@ const SHARED: ReadonlySet<number> = new Set([0x6969, 0x517b, 0xff534d42, 0xfe534
 /** True if no other user and no other machine can write to a folder. */
 export function isPrivate(folder: string): boolean {
   const {mode, uid} = fs.statSync(folder)
-  const isOurs = uid === 0 || uid === os.userInfo().uid
+  const isOurs = uid === 0 || uid === process.geteuid?.()
   return isOurs && (mode & 0o022) === 0 && !SHARED.has(fs.statfsSync(folder).type >>> 0)
 }
 

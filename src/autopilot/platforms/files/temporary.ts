@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
@@ -74,7 +73,7 @@ export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' |
     const isRunOver = run !== undefined && state.runs(1, run).length > 0 && !state.activeRuns().has(run)
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
     const folder = path.join(TEMPORARY, name)
-    const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === os.userInfo().uid
+    const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === process.geteuid?.()
     // Ignore errors, because files that a plugin wrote as another user cannot be deleted.
     if (isOurs) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
   }

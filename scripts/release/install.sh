@@ -80,12 +80,20 @@ verify_archive() {
     fail "the checksum of $archive does not match SHA256SUMS. Nothing was installed."
 }
 
+explain_crash() {
+  # 132 is "Illegal instruction".
+  if [ "$1" = 132 ] && [ "$processor" = amd64 ]; then
+    fail "the binary needs a newer processor. In a VM, change the CPU type from kvm64 or qemu64 to x86-64-v2-AES or host,
+then shut the VM down and start it. The npm package runs on every type. Nothing was installed."
+  fi
+  fail "the binary does not run in $folder on this machine. Nothing was installed."
+}
+
 install_binary() {
   "$unpacker" -dc "$stage/$archive" >"$stage/homelab" || fail "cannot unpack $archive in $folder. Nothing was installed."
   chmod 755 "$stage/homelab"
   # Standard input may be this script.
-  version=$("$stage/homelab" --version </dev/null) ||
-    fail "the binary does not run in $folder on this machine. Nothing was installed."
+  version=$("$stage/homelab" --version </dev/null) || explain_crash $?
   # Unlike a copy, a rename also replaces a binary that is running.
   mv -f "$stage/homelab" "$folder/homelab"
   printf 'Installed %s as %s\n' "${version%% *}" "$folder/homelab"

@@ -148,7 +148,9 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
       await this.pass({...end, stdout: labelled(guest, end.stdout), stderr: labelled(guest, end.stderr)})
     const document = execDocument(guest, end)
     if (end.exitCode === 0) return ok(document)
-    return fail('task-failed', `the command exited with ${shellExitCode(end)}`, {details: {...document}})
+    return fail('task-failed', `the command exited with ${end.exitCode ?? shellExitCode(end)}`, {
+      details: {...document},
+    })
   }
 
   /** True if the output of the command is printed directly; other formats include it in a document. */
@@ -178,7 +180,9 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
 /** As in shells, 128 plus the signal number if a signal ended the command. */
 function shellExitCode({exitCode, signal = 0}: ExecEnd): number {
-  return exitCode ?? 128 + signal
+  const code = exitCode ?? 128 + signal
+  // Windows has 32 bits, of which a shell would see only the last 8: 1792 would mean success.
+  return code >= 0 && code <= 255 ? code : 255
 }
 
 /** Puts the guest's name before each line of its output. */

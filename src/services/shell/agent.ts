@@ -102,6 +102,7 @@ export class AgentService extends Service {
           ? new ResultAsync(this.explain(vm, request.command[0], failed, waitOptions))
           : errAsync(failed),
       )
+      .mapErr((failed) => (agentCommand(request.command)[0] === SHELL ? withShellHint(failed, vm) : failed))
       .mapErr((failed) => (failed.details?.reason === 'agent-fell-silent' ? withUnknownOutcome(failed) : failed))
       .andThen((pid) => new ResultAsync(this.end(vm, pid, waitOptions)))
   }
@@ -160,6 +161,16 @@ function noSuchProgram({node, vmid, ...vm}: Guest, program: string): Failure {
     hint: 'Pipes, variables and built-in commands need --shell',
     details: {reason: 'no-such-program', vmid, node},
   })
+}
+
+/** Explains why the shell itself could not be started. */
+function withShellHint(failed: Failure, vm: Guest): Failure {
+  if (failed.kind !== 'command-not-found' && !isResponseAborted(failed)) return failed
+  const onWindows = homelab`proxmox vm exec ${vm.name ?? vm.vmid} -- cmd.exe /c COMMAND`
+  return {
+    ...failed,
+    hint: prose`The VM needs ${SHELL} for --shell, and for empty or non-ASCII arguments. For Windows, name its shell: ${onWindows}`,
+  }
 }
 
 function tooMuchInput(): Failure {

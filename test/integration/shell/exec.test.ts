@@ -155,6 +155,25 @@ for (const pveVersion of RELEASES) {
       expect(await cluster.run([...exec, 'db'])).to.include({exitCode: 2})
     })
 
+    it('vm exec fails for every failure on Windows, and keeps the original exit code in JSON', async () => {
+      for (const exitCode of [1792, -256]) {
+        program({net: {exitcode: exitCode}})
+        const done = await cluster.run([...exec, 'db', '--json', '--', 'net'])
+        expect(done.exitCode).to.equal(255)
+        expect(done.json()).to.include({exitCode})
+      }
+    })
+
+    it('vm exec --shell suggests cmd.exe for a Windows guest', async () => {
+      program({})
+      const guests = cluster.simulator.world.store.of('guests')
+      const {config} = guests.get(100)!
+      guests.update(100, {config: {...config, ostype: 'win11'}})
+      const done = await cluster.run([...exec, 'db', '--shell', '--', 'dir'])
+      guests.update(100, {config})
+      expect(done.stderr).to.contain('vm exec db -- cmd.exe /c COMMAND').and.not.contain('use --shell')
+    })
+
     it('vm exec distinguishes a stopped VM from a missing agent', async () => {
       const stopped = await cluster.run([...exec, 'scratch', '--json', '--', 'true'])
       expect(stopped.exitCode).to.equal(6)

@@ -20,7 +20,7 @@ export default class VmExec extends GuestExecCommand<Flags> {
 
 Piped input is passed to your command, up to 64 KiB. In a shell loop, add --no-stdin so that homelab does not consume the loop's input.
 
-homelab exits with the exit code of the command in the VM, or 127 if the program is not found. If a signal kills your command, the exit code is 128 plus the signal number. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".
+homelab exits with the exit code of the command in the VM, or 127 if the program is not found. If a signal kills your command, the exit code is 128 plus the signal number. A Windows exit code outside 0 to 255 becomes 255, and JSON has the original. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".
 
 ${SEVERAL_GUESTS_HELP}
 

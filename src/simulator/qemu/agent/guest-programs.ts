@@ -24,6 +24,7 @@ export function runProgram(
 ): ProgramEnd {
   const [program = '', ...words] = command
   const name = String(guest.config['name'] ?? `vm${guest.vmid}`)
+  if (String(guest.config['ostype']).startsWith('w') && program.startsWith('/')) return cannotStart(program)
   if (systemOf(world, guest.vmid).agent === 'confined') {
     if (program.endsWith('cloud-init')) return cannotStart(program, 'Permission denied')
     const log = words.find((word) => word.startsWith('/var/log/'))

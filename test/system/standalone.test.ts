@@ -197,6 +197,7 @@ services:
         .commands()
         .map((line) => line.replaceAll(/^ ?\S+ (?:ssh|ecdsa)-\S+ .*\n/gm, '').replaceAll(/192\.0\.2\.\d+/g, 'ADDRESS'))
         .map((line) => line.replaceAll(/[\da-f]{64}/g, 'SUM'))
+        .map((line) => line.replace(/ 127\.0\.0\.\d+ \d+/, ' NODE PORT'))
       const isNew = (line: string, index: number): boolean => line !== ran[index - 1]
       expectScreens('deploy', [requests.join('\n'), ...ran.filter(isNew)])
     } finally {

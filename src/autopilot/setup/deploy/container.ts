@@ -76,6 +76,15 @@ export class DeployedContainer {
     )
   }
 
+  /** True if the container can open a TCP connection to an HTTPS URL within five seconds. */
+  reaches(url: string): ResultAsync<boolean, Failure> {
+    const {hostname, port} = new URL(url)
+    const words = [hostname.replaceAll(/[[\]]/g, ''), port || '443']
+    return this.run(`connect to ${url}`, `timeout 5 bash -c 'exec 3<>"/dev/tcp/$1/$2"' bash "$@"`, {words})
+      .map(() => true)
+      .orElse((failed) => (failed.kind === 'conflict' ? okAsync(false) : errAsync(failed)))
+  }
+
   /** Returns the SHA-256 of the homelab binary in the container; an empty string if the binary is missing. */
   programSum(): ResultAsync<string, Failure> {
     return this.run('check the homelab binary', `[ ! -x ${PROGRAM} ] || sha256sum <${PROGRAM} | cut -c 1-64`)

@@ -26,6 +26,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
 import {shareSigningKey} from './signing-key.js'
 import {DeployedAccess} from './access.js'
+import {findApiRoute} from './api-route.js'
 import {CERTIFICATE_FILE} from '../../cli/serve.js'
 import {DeployedContainer, PROGRAM} from './container.js'
 import {filesToDeploy, loginFiles} from './files.js'
@@ -102,9 +103,14 @@ export class Deployment {
     const digest = digestOf(settings.file)
     const problems: string[] = []
     let secret: string | undefined
+    let login = context
     const done = await this.carryOut([
       this.waitStep(inside),
       ['install packages', () => inside.installPackages()],
+      [
+        'test the API addresses',
+        () => findApiRoute(parts.pve, context, inside).map((route) => (login = {...context, ...route})),
+      ],
       ['copy the homelab binary', () => copyProgram(inside, program)],
       ['restore the autopilot state', () => this.restoreState(inside)],
       this.keyStep(inside),
@@ -125,7 +131,7 @@ export class Deployment {
         async () => {
           const files = await filesToDeploy(settings, environment, signal)
           return files.asyncAndThen((all) =>
-            inside.pushFiles([...all, ...loginFiles(context, tokenOf(name), secret, environment)]),
+            inside.pushFiles([...all, ...loginFiles(login, tokenOf(name), secret, environment)]),
           )
         },
       ],

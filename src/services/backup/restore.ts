@@ -34,6 +34,7 @@ import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
+import {invalidRuleWarnings} from './invalid-rules.js'
 import {PoolGuard} from '../storage/pool-guard.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
@@ -338,8 +339,10 @@ export class BackupRestoreService extends Service {
 
     const {config} = read.value
     const differences = restoreDifferences(type, kind, plan, config)
-    const warnings = [...prepared.warnings, ...read.value.warnings]
-    for (const warning of read.value.warnings) waitOptions.onWarning?.(warning)
+    const invalidRules = prepared.request.isIsolatedLater === true ? [] : await invalidRuleWarnings(this.pve, guest)
+    const found = [...read.value.warnings, ...invalidRules]
+    const warnings = [...prepared.warnings, ...found]
+    for (const warning of found) waitOptions.onWarning?.(warning)
     const wrong = notAsPlanned(type, config, plan)
     if (wrong.length > 0) {
       return fail(

@@ -83,6 +83,18 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
     }
   })
 
+  it('is restored with a warning for each firewall rule that is invalid on this server', async () => {
+    const rules = ['192.0.2.1', 'lan'].map((source) => ({type: 'in', action: 'ACCEPT', enable: 1, source}))
+    for (const [name, key] of Object.entries({db: 'qemu/100', dns: 'lxc/200'})) {
+      cluster.simulator.world.store.of('firewall').put(key, {rules})
+      const {vmid, warnings} = await done('backup', 'restore', await uploadOf(name), '--as', `${name}-copy`)
+      expect(warnings.join('\n'))
+        .to.match(/firewall rule 1 .*source: no such alias 'lan'/)
+        .and.contain(`firewall rule list --guest ${vmid}`)
+        .and.not.contain('rule 0')
+    }
+  })
+
   it('never overwrites the guest', async () => {
     const upload = await uploadOf('db')
     const inPlace = ['--in-place', '--stop', '--yes']

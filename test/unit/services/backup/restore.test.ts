@@ -4,6 +4,7 @@ import {err, errAsync, ok, okAsync} from 'neverthrow'
 import type {Backup} from '../../../../src/domain/backup/backup.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest, GuestType} from '../../../../src/domain/guest.js'
+import {EntryRepository} from '../../../../src/repositories/entry.js'
 import {GuestRepository, NewGuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
@@ -96,6 +97,7 @@ async function restore(
   })
   const exitStatus = fails.task?.message ?? 'OK'
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
+  pve.stub(EntryRepository).list.returns(okAsync([]))
   const guests = pve.stub(GuestRepository)
   guests.config.callsFake(() => ('kind' in config ? errAsync(config as Failure) : okAsync(config)))
   guests.status.callsFake(() => okAsync(status))

@@ -47,6 +47,8 @@ export class ExampleScripts {
         PATH: `${this.home.path}/bin:${process.env['PATH']}`,
         ...env,
       },
+      // Its own process group lets a test signal the script together with its commands, as a terminal does.
+      detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 
 import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
 import {ExampleScripts} from '../../helpers/cli/example-scripts.js'
+import {recordSteps} from '../../helpers/cli/script-steps.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import {OTHER_CONTAINER, OTHER_VM} from '../../helpers/guests/other-identity.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
@@ -36,6 +37,17 @@ describe('the example script that moves a guest between servers with the same VM
     const noLogin = Object.fromEntries(Object.keys(scripts.cluster.env).map((name) => [name, '']))
     const env = {...noLogin, ...variables, HOMELAB_CONFIG_DIR: scripts.home.path}
     return scripts.run('move-guest', {args: [guest, 'new'], env, exitCode})
+  }
+
+  function stateOfMove() {
+    const original = guestsOf(scripts.cluster).get(200)!
+    const copy = guestsOf(target).get(104)
+    return {
+      originalRuns: Boolean(original.run),
+      originalAtBoot: Number(original.config['onboot']) === 1,
+      copyRuns: Boolean(copy?.run),
+      copyAtBoot: Number(copy?.config['onboot']) === 1,
+    }
   }
 
   async function ownStateOfTarget() {
@@ -78,6 +90,46 @@ describe('the example script that moves a guest between servers with the same VM
     expect((await move('dns')).stdout)
       .to.contain('off on both servers')
       .and.contain('lxc start 104')
+      .and.contain('lxc config set 104 onboot=yes')
+    expect(stateOfMove()).to.include({originalAtBoot: true, copyAtBoot: false})
+  })
+
+  it('leaves one guest that starts at boot, or prints the repair, wherever it is stopped', async () => {
+    const steps = await recordSteps(scripts, stateOfMove, (exitCode) => move('dns', exitCode))
+    expect(stateOfMove()).to.include({originalAtBoot: false, copyAtBoot: true})
+    const repair =
+      'homelab proxmox lxc config set 200 onboot=no && homelab -c new proxmox lxc config set 104 onboot=yes'
+    for (const {after, before, command, stop} of steps) {
+      for (const cause of ['failure', 'SIGHUP', 'SIGINT', 'SIGTERM'] as const) {
+        const {stderr} = await stop(cause)
+        const label = `${cause} at ${command}`
+        // A command that was stopped may or may not have made its change.
+        for (const {copyAtBoot, copyRuns, originalAtBoot, originalRuns} of [before, after]) {
+          expect(originalAtBoot && copyAtBoot, label).to.equal(false)
+          expect(originalAtBoot || copyRuns, label).to.equal(true)
+          if (!originalAtBoot) expect(stderr, label).not.to.contain('lxc start 200')
+          if (!originalAtBoot && !copyAtBoot) expect(stderr, label).to.contain(repair)
+          if (!originalRuns && !copyRuns) expect(stderr, label).to.contain('lxc start 200')
+          if (originalAtBoot && copyRuns) expect(stderr, label).to.contain.oneOf([repair, 'lxc stop 104'])
+        }
+      }
+    }
+  })
+
+  it('checks the bridge and the hook script before the shutdown, and takes another bridge', async () => {
+    const net0 = 'name=eth0,bridge=vmbr7,hwaddr=BC:24:11:77:77:77,ip=dhcp'
+    configure(scripts.cluster, 200, {hookscript: 'local:snippets/hook.sh', net0, onboot: 0})
+    expect((await move('dns', 8, {NODE_ACCESS: 'yes'})).stderr).to.contain('no bridge vmbr7')
+    const variables = {BRIDGE: 'vmbr0', NODE_ACCESS: 'yes', TARGET_NODE: 'pve3'}
+    expect((await move('dns', 8, variables)).stderr).to.contain('no local:snippets/hook.sh on pve3')
+    expect(scripts.cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+
+    scripts.home.write('hook.sh', '#!/bin/sh\n')
+    await onTarget.done('snippet', 'upload', `${scripts.home.path}/hook.sh`, '--storage', 'local', '--node', 'pve3')
+    await move('dns', 0, variables)
+    expect(guestsOf(target).get(104)).to.include({node: 'pve3'})
+    expect(onTarget.config(104)['net0']).to.contain('bridge=vmbr0').and.contain('BC:24:11:77:77:77')
+    expect(stateOfMove()).to.include({copyRuns: true, copyAtBoot: false})
   })
 
   it('asks for consent to options that reach into the node before it shuts the guest down', async () => {

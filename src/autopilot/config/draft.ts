@@ -15,6 +15,7 @@ type Fields = Readonly<Record<string, unknown>>
 /** The user's choices for a new config file. The guests and storages of the cluster are passed separately. */
 export interface DraftChoices {
   readonly context?: string | undefined
+  readonly timeZone?: string
   readonly hosted?: readonly FoundService[]
   /** Folder on this machine for file backups. */
   readonly root?: string | undefined
@@ -68,6 +69,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     String(prose`# To change this file: ${homelab`autopilot add --help`}, or ${homelab`autopilot edit`}`),
     '# To enable an example line, such as #except, remove the leading #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
+    set('timezone', choices.timeZone, 'Europe/Berlin'),
     'backup:',
     `  schedule: "03:30"${coverage === undefined ? '' : '  # Proxmox jobs keep their own schedule and retention'}`,
     isPinned

@@ -114,6 +114,7 @@ export function autopilotSettings(
     }),
     deploy: {...DEPLOY_DEFAULTS, ...raw.deploy},
     timeZone: raw.timezone ?? reading.timeZone,
+    hasTimeZone: raw.timezone !== undefined,
     environment: raw.environment ?? [],
     programMs: durationMs(raw.program_timeout, 12 * HOUR_MS),
     backup,

@@ -11,6 +11,7 @@ import {planContainer, programFor} from '../../autopilot/setup/deploy/container-
 import {readNeeds} from '../../autopilot/setup/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
 import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
+import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
 import {applyOptions, confirm} from '../../cli/change.js'
@@ -78,7 +79,9 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
     const input = {prompt, runtime, signal, environment}
     const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))
-    const request = {...guest, name, template: flags.template}
+    const {timezone, warning} = await this.unwrap(planTimeZone(pve, existing, settings))
+    if (warning !== undefined) await this.warning(warning)
+    const request = {...guest, name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
     const granted = await this.unwrap(sshGrants(pve, needs, (await this.settings()).ssh))
@@ -96,6 +99,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
       `${settings.file} with the secrets that it refers to`,
       sshPlan(settings, needs, granted).join('\n'),
     ]
+    if (timezone !== undefined)
+      steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
     for (const step of steps) this.note(step)
     await confirm(this, 'Install the autopilot there?', flags)

@@ -96,7 +96,8 @@ export function isoWeekOf({year, month, day}: Pick<ZonedTime, 'day' | 'month' | 
   return {year: thursday.getUTCFullYear(), week: Math.floor(dayOfYear / 7) + 1}
 }
 
-/** Time zone of this machine. */
+/** Time zone of this machine; UTC if it has no name, as with an empty or invalid `TZ`. */
 export function localZone(): string {
-  return new Intl.DateTimeFormat().resolvedOptions().timeZone
+  const {timeZone} = new Intl.DateTimeFormat().resolvedOptions()
+  return timeZone && timeZone !== 'Etc/Unknown' ? timeZone : 'UTC'
 }

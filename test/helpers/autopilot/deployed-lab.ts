@@ -40,6 +40,7 @@ export class DeployedLab {
   /** The content of the container's `.pub` file. */
   publicKey = `${PUBLIC_KEY} homelab-autopilot@autopilot`
   gate: Gate = policyGate
+  timeZone = 'UTC'
   readonly #gatePrograms = new Map<string, string>()
   readonly #staged = new Set<string>()
   #knownHosts = ''
@@ -127,7 +128,11 @@ export class DeployedLab {
       this.#now += Math.ceil(milliseconds)
       await this.cluster.simulator.advance(milliseconds / 1000)
     }
-    return runCommand(['autopilot', ...argv, '--json'], {configDir, env, runtime: {now: () => this.#now, sleep}})
+    return runCommand(['autopilot', ...argv, '--json'], {
+      configDir,
+      env: {...env, TZ: this.timeZone},
+      runtime: {now: () => this.#now, sleep},
+    })
   }
 
   #replaceContainer(): void {

@@ -11,6 +11,28 @@ describe('the plan of a deployment', () => {
   })
   afterEach(() => lab.stop())
 
+  describe('time zones', () => {
+    const zoneOf = (vmid: number) => lab.cluster.simulator.world.store.of('guests').get(vmid)?.config['timezone']
+
+    it("a new container takes this machine's time zone, and keeps it", async () => {
+      lab.timeZone = 'Asia/Calcutta'
+      const created = await lab.deploy()
+      expect(created.stderr).to.include('time zone Asia/Kolkata')
+      expect((await lab.deploy('--dry-run')).stderr).not.to.include('timezone:')
+
+      lab.timeZone = 'America/Los_Angeles'
+      expect((await lab.deploy()).stderr).to.match(/^\s*timezone: America\/Los_Angeles$/m)
+      expect(zoneOf(created.json().vmid)).to.equal('Asia/Kolkata')
+    })
+
+    it('init writes the time zone, so deploy need not choose one', async () => {
+      lab.timeZone = 'America/Los_Angeles'
+      await lab.onLaptop('init', '--yes', '--replace', '--skip-test')
+      expect(lab.laptop.read('homelab-autopilot.yaml')).to.include('\ntimezone: America/Los_Angeles\n')
+      expect((await lab.deploy('--dry-run')).json().steps.join()).not.to.include('time zone')
+    })
+  })
+
   it('deploy --yes does not read like a dry run, for a new or a stopped container', async () => {
     const created = await lab.deploy()
     expect(created.exitCode, created.stdout).to.equal(0)

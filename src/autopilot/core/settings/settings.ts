@@ -306,6 +306,8 @@ export interface AutopilotSettings {
   /** The name that the cluster is expected to have. */
   readonly clusterName?: string
   readonly timeZone: string
+  /** False if the config file sets no time zone, so that `timeZone` is that of this machine. */
+  readonly hasTimeZone: boolean
   readonly stateDir?: string
   readonly logFile?: string
   /** Names of additional environment variables to pass to hooks, checks and plugins. */

@@ -62,6 +62,7 @@ function configurationOf(settings: AutopilotSettings): object {
     deploy,
     esxiHosts,
     hasSystemFiles,
+    hasTimeZone: _hasTimeZone,
     isExportEnabled,
     logFile,
     summarySchedule,

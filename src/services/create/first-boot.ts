@@ -1,4 +1,4 @@
-import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {bootDisk, storageOf} from '../../domain/device/disks.js'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -87,10 +87,12 @@ export function completeFirstBoot(
     if (stateOf(vm, config) === 'done')
       return seeds.delete(vm.node, await seeds.find(vm, config), options).map(() => [])
     const seed = attachedSeed(config)
-    if (seed === undefined)
-      return fail('conflict', 'the VM was started without its user data', {details: CANNOT_RESUME})
+    if (seed === undefined) return recordedOutcome(vm, config)
 
     const end = boot.userData?.format === 'other' ? 'unknown' : yield* await waitForCloudInit(pve, vm, boot, options)
+    const current: Config = yield* guests.config(vm)
+    // Another command may have watched the same boot, and occupied the serial console.
+    if (end === 'unknown' && attachedSeed(current) === undefined) return recordedOutcome(vm, current)
     const drive = `${storageOf(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
     if (end === 'unknown' && boot.isTemplate) {
       return fail('not-supported', 'neither the guest agent nor the serial console shows whether the VM was cleaned', {
@@ -107,8 +109,8 @@ export function completeFirstBoot(
     }
 
     // cloud-init forgets its errors at the next boot, so the request that ejects the image also records the outcome.
-    const notes = notesWithState(vm, yield* guests.config(vm), end.length === 0 ? 'done' : 'failed')
-    yield* setOptions(pve, vm, {[seed.key]: drive, ...notes}, options)
+    const notes = notesWithState(vm, current, end.length === 0 ? 'done' : 'failed')
+    if (cloudInitDrive(current) !== seed.key) yield* await ejectSeed(pve, vm, {[seed.key]: drive, ...notes}, options)
     yield* seeds.delete(vm.node, [seed.volume], options)
     if (end.length === 0) return ok([])
     return fail('check-failed', `cloud-init failed: ${end.join('; ')}`, {
@@ -116,6 +118,30 @@ export function completeFirstBoot(
       details: {...CANNOT_RESUME, cloudInitErrors: end, logFile: LOG_FILE},
     })
   })
+}
+
+/** The outcome of the first boot of a VM without a seed image. Another command may have finished it and removed the marker. */
+function recordedOutcome(vm: GuestOnNode, config: Config): Result<Prose[], Failure> {
+  const state = stateOf(vm, config)
+  if (state === undefined || state === 'done') return ok([])
+  if (state === 'failed') return fail('check-failed', 'cloud-init failed at its first boot', {details: CANNOT_RESUME})
+  return fail('conflict', 'the VM was started without its user data', {details: CANNOT_RESUME})
+}
+
+/**
+ * Replaces the seed image with the cloud-init drive. The drive's volume has a fixed name, so the change fails if a lost
+ * request or another command has already made it. The configuration then tells the outcome.
+ */
+async function ejectSeed(
+  pve: Pve,
+  vm: GuestOnNode,
+  values: GuestOptions,
+  options: WaitOptions,
+): Promise<Result<void, Failure>> {
+  const changed = await setOptions(pve, vm, values, options)
+  if (changed.isOk() || changed.error.kind === 'interrupted') return changed
+  const config = await pve.repository(GuestRepository).config(vm).unwrapOr({})
+  return cloudInitDrive(config) !== undefined && attachedSeed(config) === undefined ? ok() : changed
 }
 
 /** A command that shows cloud-init's log. SELinux can deny this file to an agent that runs other commands. */

@@ -177,6 +177,32 @@ describe('vm create --user-data', () => {
     expect(failures).to.be.above(6)
   })
 
+  for (const [moment, suffix] of [
+    ['starts it', '/status/start'],
+    ['waits for cloud-init', '/agent/exec'],
+    ['ejects the seed', '/config'],
+  ] as const) {
+    it(`succeeds if a second pipeline finishes the VM while the first ${moment}`, async () => {
+      const line = `${CREATE} --if-not-exists`
+      let secondExitCode: number | undefined
+      let isStarted = false
+      const runSecond = async () => {
+        secondExitCode = (await server.run(line, SETUP)).exitCode
+      }
+      server.cluster.intercept = ({method, path}) => {
+        isStarted ||= path.endsWith('/status/start')
+        if (!isStarted || method !== 'POST' || !path.endsWith(suffix)) return undefined
+        server.cluster.intercept = undefined
+        return {holdRequest: runSecond}
+      }
+      const first = await server.run(line, SETUP)
+      expect([first.exitCode, secondExitCode], first.stderr).to.deep.equal([0, 0])
+      expect(await token('web')).to.equal(SECRET)
+      expect(server.config('web')['description']).not.to.contain('unfinished')
+      expect(server.files()).to.deep.equal([])
+    })
+  }
+
   it('does not finish a VM without its file, or one that was started without it', async () => {
     server.cluster.intercept = ({path}) => (path.endsWith('/cloudinit/dump') ? BROKEN : undefined)
     await server.run(CREATE, SETUP)

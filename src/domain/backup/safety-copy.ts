@@ -10,9 +10,14 @@ export function safetyCopyNotes(guest: string, restored: string): string {
   return `safety copy of ${guest} before restoring ${restored}`
 }
 
+/** The backup whose restore a safety copy was made for, according to its notes. */
+export function restoredVolume(notes: string | undefined): string | undefined {
+  return NOTES.exec(notes?.split('\n')[0]?.trimEnd() ?? '')?.[1]
+}
+
 /** True for a safety copy, which is recognized by notes that name another backup of the same guest. */
 export function isSafetyCopy(volume: string, notes: string | undefined): boolean {
-  const restored = parseBackupVolume(NOTES.exec(notes?.split('\n')[0]?.trimEnd() ?? '')?.[1] ?? '')
+  const restored = parseBackupVolume(restoredVolume(notes) ?? '')
   const own = parseBackupVolume(volume)
   return restored?.vmid !== undefined && restored.vmid === own?.vmid && restored.type === own.type
 }

@@ -211,15 +211,16 @@ export class RestorePreparation extends Service {
       )
       const lack = await this.#reach.unmetRequirement(node, plan.reach)
       const isOwn = isBackupOf(target.type, config, saved.values, backup.time)
-      const safety = request.safetyCopy
-        ? yield* await this.pve.service(SafetyCopies).place(target, config, base)
-        : undefined
+      const copies = this.pve.service(SafetyCopies)
+      const safety = request.safetyCopy ? yield* await copies.place(target, config, base) : undefined
+      const earlierCopies = request.safetyCopy ? await copies.earlierCopiesWarning(target, backup) : undefined
 
       const warnings: Prose[] = []
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
       warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
       if (lack !== undefined) warnings.push(`${node}: ${lack}`)
+      if (earlierCopies !== undefined) warnings.push(earlierCopies)
       return ok({
         ...base,
         plan: allowingMismatch(plan, config),

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {safetyCopyNotes} from '../../domain/backup/safety-copy.js'
+import {restoredVolume, safetyCopyNotes} from '../../domain/backup/safety-copy.js'
 import {nameOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
@@ -10,11 +10,12 @@ import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {formatSize} from '../../domain/text/size.js'
 import {groupBy} from '../../domain/group-by.js'
 import {hasRecentFullTest} from '../../domain/restore-test/recorded.js'
-import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {BackupChangeService} from './change.js'
 import {BackupStorages} from './choose-storage.js'
+import {BackupInventoryService} from './find.js'
 import type {PreparedRestore} from './restore-request.js'
 import {BackupRunService} from './run.js'
 import {BackupSubmission} from './send.js'
@@ -23,6 +24,8 @@ import type {BackupMade} from './verify.js'
 
 /** The part of a storage that a safety copy leaves free. */
 const RESERVED_SHARE = 0.1
+/** A guest that is regularly reset to one backup has many safety copies. */
+const MAX_NAMED_COPIES = 3
 
 /** Backs up guests before they are overwritten. */
 export class SafetyCopies extends Service {
@@ -66,6 +69,24 @@ export class SafetyCopies extends Service {
         hint: prose`Test the backup first: ${homelab`proxmox backup test ${volume} --full`}. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`,
         details: {reason: 'no-independent-safety-copy', vmid: target.vmid, node: target.node, volume},
       },
+    )
+  }
+
+  /**
+   * Names the safety copies from earlier restores of this backup, newest first. After an interrupted restore, a new copy
+   * only holds the overwritten guest. Undefined if the storages that can be listed have none.
+   */
+  async earlierCopiesWarning(target: Guest, restored: Backup): Promise<Prose | undefined> {
+    const {backups} = await this.pve
+      .service(BackupInventoryService)
+      .list({node: target.node}, [target])
+      .unwrapOr({backups: []})
+    const copies = backups.filter(({notes}) => restoredVolume(notes) === restored.volume).map(({volume}) => volume)
+    if (copies.length === 0) return undefined
+    return sentences(
+      `this restore was started before, so the new safety copy may not hold the original state of ${guestLabel(target)}`,
+      `Earlier safety ${copies.length === 1 ? 'copy' : 'copies'}: ${copies.slice(0, MAX_NAMED_COPIES).join(', ')}`,
+      copies.length > MAX_NAMED_COPIES && prose`To list the older ones: ${homelab`proxmox backup list ${target.vmid}`}`,
     )
   }
 

@@ -83,6 +83,13 @@ for (const storage of ['nas', 'pbs'] as const) {
       expect(copies[0].notes).to.equal(`safety copy of git before restoring ${volume}`)
     })
 
+    it('a repeated restore names the safety copy of the first attempt, and a restore of another backup does not', async () => {
+      await done('backup', 'run', 'git', '--storage', storage)
+      const {safetyCopy} = await restore('git@latest')
+      expect(String((await restore('git@latest')).warnings)).to.contain(`Earlier safety copy: ${safetyCopy.volume}`)
+      expect(String((await restore(safetyCopy.volume)).warnings)).not.to.contain('Earlier safety')
+    })
+
     it('the safety copy can be restored and deleted by its volume ID', async () => {
       await done('backup', 'run', 'git', '--storage', storage)
       spoil()

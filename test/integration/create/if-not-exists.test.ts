@@ -41,6 +41,28 @@ describe('--if-not-exists', () => {
     return repeated
   }
 
+  for (const [guest, type] of [
+    ['git', 'qmrestore'],
+    ['proxy', 'vzrestore'],
+  ] as const) {
+    it(`starts no second restore while the first ${type} task runs`, async () => {
+      await run(`backup run ${guest} --storage nas`)
+      await cluster.simulator.faults.add({kind: 'task-hang', type})
+      const line = `backup restore ${guest} --as web --if-not-exists`
+      const first = run(line)
+      cluster.intercept = (request) => {
+        if (!request.path.includes(type)) return undefined
+        cluster.intercept = undefined
+        first.signal('SIGTERM')
+        return undefined
+      }
+      await first
+      const before = writes().length
+      expect((await run(`${line} --timeout 1s`)).json().error.message).to.contain('a running restore')
+      expect(writes()).to.have.length(before)
+    })
+  }
+
   it('compares the kinds of devices in --boot with the devices that the VM boots from', async () => {
     const line = 'vm create pc --iso local:iso/debian-12.7.0-amd64-netinst.iso --storage local-lvm --boot'
     expect(await twice(`${line} disk,cdrom,net`)).not.to.have.property('differences')

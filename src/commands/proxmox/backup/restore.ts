@@ -16,6 +16,7 @@ import {defined} from '../../../domain/defined.js'
 import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import {awaitRestores} from '../../../services/backup/running-restores.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
 import {createdText} from '../../../cli/create/created-text.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
@@ -95,11 +96,13 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const {args, flags} = await this.parse(BackupRestore)
     const settings = await this.settings()
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))
+    const timedFlags = {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS}
     if (flags['if-not-exists'] && flags.as !== undefined) {
       const {'allow-duplicate': allowDuplicate, as: name, vmid} = flags
       const expected = {allowDuplicate, name, vmid, start: false, waitFor: []}
       const guests = await this.use(ExistingGuests)
-      const options = applyOptions(this, flags)
+      const options = applyOptions(this, timedFlags)
+      this.unwrap(await awaitRestores(await this.pve(), expected, options))
       const vm = await guests.plan('qemu', expected, options)
       // Nameless VMs of an offline node only matter if no container has the name either.
       const existing =
@@ -119,7 +122,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const result = await runChange(
       this,
       {...plan, preview, apply: (options) => plan.apply(options).map(restoredOutput)},
-      {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
+      timedFlags,
       {
         planned: () => restoreSteps(plan.prepared),
         done: (restored) => restoredText(restored),

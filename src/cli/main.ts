@@ -36,7 +36,7 @@ export async function main(load: Interfaces.LoadOptions, argv: string[]): Promis
 
 /** Returns the command line as oclif needs it: with the full name of the command, and a leading `-c NAME` after it. */
 export function fullWords(argv: readonly string[]): string[] {
-  const {contexts, rest} = splitLeadingContexts(argv)
+  const {contexts, rest} = splitLeadingContexts(withContextFirst(argv))
   const words = expandShortForms(rest)
   // After the first flag, the context could become the value of a flag, or follow `--`.
   const firstFlag = words.findIndex((word) => word.startsWith('-'))
@@ -48,6 +48,15 @@ export function fullWords(argv: readonly string[]): string[] {
   return words.toSpliced(position, 0, ...contexts.map((name) => `--context=${name}`))
 }
 
+/** Moves a context out of the command's name, as in `proxmox -c new vm list`. oclif would print the topic's help. */
+function withContextFirst(argv: readonly string[]): readonly string[] {
+  const position = argv.slice(0, 3).findIndex((word) => word.startsWith('-'))
+  if (position < 1) return argv
+  const {contexts, rest} = splitLeadingContexts(argv.slice(position))
+  if (rest[0] === undefined || rest[0].startsWith('-')) return argv
+  return [...contexts.map((name) => `--context=${name}`), ...argv.slice(0, position), ...rest]
+}
+
 /** Expands short forms: `vm list` to `proxmox vm list`, `version`, `whoami`, and `api PATH`. */
 function expandShortForms(argv: readonly string[]): string[] {
   const [first, ...rest] = argv
@@ -55,6 +64,7 @@ function expandShortForms(argv: readonly string[]): string[] {
   if (first === 'whoami') return ['auth', 'status', ...rest]
   // The word is optional, so people also type it before commands that are not below it.
   if (first === 'proxmox' && TOP_LEVEL.test(rest[0] ?? '')) return expandShortForms(rest)
+  if (first === 'help' && rest[0] === 'proxmox' && TOP_LEVEL.test(rest[1] ?? '')) return ['help', ...rest.slice(1)]
   const words = first === undefined || first.startsWith('-') || TOP_LEVEL.test(first) ? [...argv] : ['proxmox', ...argv]
   return words[0] === 'proxmox' && words[1] === 'api' ? ['proxmox', 'api', ...withMethod(words.slice(2))] : words
 }

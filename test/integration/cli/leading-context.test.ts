@@ -17,10 +17,16 @@ describe('a context before the command', () => {
     'api -X POST /pools': 'proxmox api post /pools --context=attic',
     'proxmox doctor': 'doctor --context=attic',
     'proxmox auth logout': 'auth logout --context=attic',
+    'help proxmox doctor': 'help doctor --context=attic',
     whoami: 'auth status --context=attic',
   }))
     it(`stays our own flag in ${typed}`, () => {
       expect(fullWords(`-c attic ${typed}`.split(' ')).join(' ')).to.equal(full)
+    })
+
+  for (const typed of ['proxmox -c attic vm list', 'proxmox vm -c attic list', 'vm -c attic list'])
+    it(`may stand inside the name of the command: ${typed}`, () => {
+      expect(fullWords(typed.split(' ')).join(' ')).to.equal('proxmox vm list --context=attic')
     })
 
   const helpLines = ['', '--help', 'vm', 'vm -h', 'vm list --help', 'help', 'help vm list', 'help exit-codes']

@@ -12,7 +12,7 @@ guest=${1:?$usage}
 target=${2:?$usage}
 backup_storage=${BACKUP_STORAGE:-local} # On the old server; not a Proxmox Backup Server.
 disk_storage=${DISK_STORAGE:-}          # On the new server. Default: the storages with the same names.
-bridge=${BRIDGE:-}                      # On the new server, for all NICs, without VLAN tags. Default: the same bridges.
+bridge=${BRIDGE:-}                      # On the new server, for a guest without VLAN tags. Default: the same bridges.
 target_node=${TARGET_NODE:-}            # If the new server is a cluster. Default: any node, so all are checked.
 folder=${FOLDER:-.}                     # On this machine, with space for the archive.
 node_access=${NODE_ACCESS:-no}          # With yes, the guest keeps options that give it access to the new node.
@@ -58,16 +58,25 @@ for other_kind in vm lxc; do
 done
 
 # Find out now what would stop the move once the guest is down.
-available=$(new storage list --output name)
+nodes=${target_node:-$(new node list --jq '.[] | select(.status == "online") | .node')}
+if [[ $kind == vm ]]; then content=images; else content=rootdir; fi
+available=
+for node in $nodes; do
+  available+=$(new api get "/nodes/$node/storage" --data "content=$content" --jq '.[] | select(.active == 1) | .storage')$'\n'
+done
 needed=${disk_storage:-$(old "$kind" disk list "$vmid" --jq '.[] | select(.kind != "cdrom") | .storage // empty')}
 for storage in $needed; do
-  grep -qxF "$storage" <<< "$available" || refuse "$target has no storage $storage. Choose one with DISK_STORAGE."
+  grep -qxF "$storage" <<< "$available" || refuse "$target has no storage $storage for its disks. Choose one with DISK_STORAGE."
 done
+
+if [[ -n $bridge ]]; then
+  isolated=$(old "$kind" nic list "$vmid" --jq 'any(.vlan) or (map(.bridge) | unique | length > 1)')
+  [[ $isolated == false ]] || refuse "BRIDGE would take it out of its VLAN, or join its networks. Create its bridges on $target instead."
+fi
 
 bridges=${bridge:-$(old "$kind" nic list "$vmid" --jq '.[].bridge // empty')}
 # The hook script and custom cloud-init files are not in the backup.
 snippets=$(old "$kind" config show "$vmid" --jq '.config | (.hookscript, .cicustom) // empty | scan("[^=,]+:snippets/[^,]+")')
-nodes=${target_node:-$(new node list --jq '.[] | select(.status == "online") | .node')}
 for node in $nodes; do
   # Unlike `network list`, this includes VNets.
   available=$(new api get "/nodes/$node/network" --data type=any_bridge --jq '.[].iface')
@@ -97,7 +106,7 @@ on_new="homelab -c $target proxmox $kind"
 print_way_back() {
   echo 'The move did not finish. The original has all its data, and its start at boot is unchanged.'
   [[ -z ${new_vmid:-} ]] || echo "The copy may be running. Stop it first: $on_new stop $new_vmid"
-  echo "To start the original: $on_old start $vmid"
+  echo "Start the original, also before you repeat the move: $on_old start $vmid"
   [[ -z ${archive:-} ]] || echo "Before you repeat the move, delete: $archive ${upload:+$upload and any guest $name on $target}"
 }
 print_handover() {
@@ -124,12 +133,13 @@ if [[ $status == running ]]; then
     old "$kind" config set "$vmid" onboot=no
     new "$kind" config set "$new_vmid" onboot=yes
   fi
-else
-  echo "$name was not running, so it is off on both servers. To start it: $on_new start $new_vmid"
-  [[ $on_boot == false ]] || print_handover
 fi
 trap - EXIT
 
 echo "$name has VMID $new_vmid on $target. Once it works, delete the original, $archive and $upload."
 # The audit exits with 10 until the guest has a backup on the new server.
 new backup audit || [[ $? == 10 ]]
+if [[ $status != running ]]; then
+  echo "$name was not running, so it is off on both servers. To start it: $on_new start $new_vmid"
+  [[ $on_boot == false ]] || print_handover
+fi

@@ -118,6 +118,8 @@ describe('the example script that moves a guest between servers with the same VM
 
   it('checks the bridge and the hook script before the shutdown, and takes another bridge', async () => {
     const net0 = 'name=eth0,bridge=vmbr7,hwaddr=BC:24:11:77:77:77,ip=dhcp'
+    configure(scripts.cluster, 200, {net0: `${net0},tag=20`})
+    expect((await move('dns', 8, {BRIDGE: 'vmbr0'})).stderr).to.contain('out of its VLAN')
     configure(scripts.cluster, 200, {hookscript: 'local:snippets/hook.sh', net0, onboot: 0})
     expect((await move('dns', 8, {NODE_ACCESS: 'yes'})).stderr).to.contain('no bridge vmbr7')
     const variables = {BRIDGE: 'vmbr0', NODE_ACCESS: 'yes', TARGET_NODE: 'pve3'}

@@ -15,7 +15,7 @@ type Fields = Readonly<Record<string, unknown>>
 /** The user's choices for a new config file. The guests and storages of the cluster are passed separately. */
 export interface DraftChoices {
   readonly context?: string | undefined
-  readonly timeZone?: string
+  readonly timeZone?: string | undefined
   readonly hosted?: readonly FoundService[]
   /** Folder on this machine for file backups. */
   readonly root?: string | undefined

@@ -69,7 +69,7 @@ import type {Answers, Question} from '../../cli/terminal/questions.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {byVmid} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
-import {localZone} from '../../domain/time/zone.js'
+import {namedLocalZone} from '../../domain/time/zone.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 
 type InitFlags = Interfaces.InferredFlags<typeof AutopilotInit.flags>
@@ -179,7 +179,7 @@ export default class AutopilotInit extends AutopilotCommand {
     // On another system, the config file is for the autopilot's container, which has restic.
     const isForContainer = checkLinux(this.runtime.platform).isErr()
     const backend = isForContainer ? (wanted ?? 'restic') : await chooseBackend(this, choice, this.programs)
-    const choices = {context: context?.name, hosted, root, backend, except, updates, timeZone: localZone()}
+    const choices = {context: context?.name, hosted, root, backend, except, updates, timeZone: namedLocalZone()}
     const planned = await this.unwrap(this.draftSettings(file, draft, {...choices, ...unsaved}))
     const warnings = flags['skip-test'] ? [] : await this.requireDestinations(planned)
 

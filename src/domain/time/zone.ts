@@ -96,8 +96,13 @@ export function isoWeekOf({year, month, day}: Pick<ZonedTime, 'day' | 'month' | 
   return {year: thursday.getUTCFullYear(), week: Math.floor(dayOfYear / 7) + 1}
 }
 
-/** Time zone of this machine; UTC if it has no name, as with an empty or invalid `TZ`. */
-export function localZone(): string {
+/** Time zone of this machine; undefined if it has no name, as with `TZ=JST-9`. */
+export function namedLocalZone(): string | undefined {
   const {timeZone} = new Intl.DateTimeFormat().resolvedOptions()
-  return timeZone && timeZone !== 'Etc/Unknown' ? timeZone : 'UTC'
+  return timeZone && isTimeZone(timeZone) ? timeZone : undefined
+}
+
+/** Time zone of this machine; UTC if it has no name. */
+export function localZone(): string {
+  return namedLocalZone() ?? 'UTC'
 }

@@ -30,12 +30,20 @@ export function findApiRoute(
   pve: Pve,
   login: ApiRoute,
   inside: Pick<DeployedContainer, 'reaches'>,
+  warn?: (text: string) => void,
 ): ResultAsync<ApiRoute, Failure> {
   return safeTry(async function* () {
     const candidates = yield* candidatesOf(pve, login)
     const answering: Candidate[] = []
     for (const candidate of candidates) if (yield* inside.reaches(candidate.url)) answering.push(candidate)
-    return chooseRoute(login, candidates, answering)
+    const route = yield* chooseRoute(login, candidates, answering)
+    if (route.trust.kind !== login.trust.kind) {
+      warn?.(
+        `the container cannot reach ${login.endpoints.join(', ')}, so it trusts the fingerprint of ${route.endpoints[0]}. Deploy again whenever that node's certificate is renewed`,
+      )
+    }
+
+    return ok(route)
   })
 }
 

@@ -109,7 +109,8 @@ export class Deployment {
       ['install packages', () => inside.installPackages()],
       [
         'test the API addresses',
-        () => findApiRoute(parts.pve, context, inside).map((route) => (login = {...context, ...route})),
+        () =>
+          findApiRoute(parts.pve, context, inside, options.onWarning).map((route) => (login = {...context, ...route})),
       ],
       ['copy the homelab binary', () => copyProgram(inside, program)],
       ['restore the autopilot state', () => this.restoreState(inside)],

@@ -51,6 +51,15 @@ describe('the API addresses of a deployed autopilot', () => {
     expect(await route(VPN, trust, [at(1), at(2)])).to.deep.equal({endpoints: [at(2), VPN], trust})
   })
 
+  it('a fingerprint that replaces a CA comes with a warning', async () => {
+    const warnings: string[] = []
+    const login = {endpoints: [VPN], trust: await caOf('pve2')}
+    await findApiRoute(pveFor(cluster), login, {reaches: (url) => okAsync(url === at(1))}, (text) =>
+      warnings.push(text),
+    )
+    expect(warnings.join()).to.include('certificate is renewed')
+  })
+
   it('the failure lists all addresses if none answers', async () => {
     const {message} = (await find(VPN, pin, []))._unsafeUnwrapErr()
     for (const url of [VPN, at(1), at(2), at(3)]) expect(message).to.include(url)

@@ -28,7 +28,7 @@ import {withMissingIsos} from './missing-isos.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
-import {SafetyCopies} from './safety-copy.js'
+import {earlierCopiesWarning, SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
@@ -213,20 +213,21 @@ export class RestorePreparation extends Service {
       const isOwn = isBackupOf(target.type, config, saved.values, backup.time)
       const copies = this.pve.service(SafetyCopies)
       const safety = request.safetyCopy ? yield* await copies.place(target, config, base) : undefined
-      const earlierCopies = request.safetyCopy ? await copies.earlierCopiesWarning(target, backup) : undefined
+      const earlierCopies = request.safetyCopy ? await copies.earlierCopies(target, backup) : []
 
       const warnings: Prose[] = []
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
       warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
       if (lack !== undefined) warnings.push(`${node}: ${lack}`)
-      if (earlierCopies !== undefined) warnings.push(earlierCopies)
+      if (earlierCopies.length > 0) warnings.push(earlierCopiesWarning(target, earlierCopies))
       return ok({
         ...base,
         plan: allowingMismatch(plan, config),
         node,
         target,
         ...defined({targetUid: uidOf(config), safetyStorage: safety?.storage}),
+        earlierCopies,
         running,
         space,
         warnings,

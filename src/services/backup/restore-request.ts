@@ -89,6 +89,8 @@ export interface PreparedRestore {
   readonly targetUid?: string
   /** The storage of the safety copy. */
   readonly safetyStorage?: string
+  /** The safety copies of earlier restores of this backup, newest first. */
+  readonly earlierCopies?: readonly string[]
   /** The CD-ROM drives whose image is missing on the node. */
   readonly drivesToEject?: readonly string[]
   readonly running: boolean

@@ -71,7 +71,7 @@ export function restoredText(restored: RestoreFacts): Prose {
   const {differences = [], leftOutMounts = [], node, safetyCopy, source, status, unpluggedNics = []} = restored
   const lines = [
     `${guestLabel(restored)} on ${node} restored from ${source.volume}, ${status}`,
-    ...(safetyCopy === undefined ? [] : safetyCopyLines(safetyCopy, status)),
+    ...(safetyCopy === undefined ? [] : safetyCopyLines(safetyCopy.volume, restored)),
     ...unpluggedNics.map((key) => prose`${key} is disconnected; to connect it: ${nicCommand(restored, key)}`),
     ...leftOutMounts.map(({key, source: from}) => `${key} is missing: it mounted ${from} of the node`),
     ...differences.map((difference) => differenceText(difference)),
@@ -79,14 +79,18 @@ export function restoredText(restored: RestoreFacts): Prose {
   return joinProse(lines, '\n')
 }
 
-function safetyCopyLines({volume}: Pick<BackupMade, 'volume'>, status: string): Prose[] {
+function safetyCopyLines(volume: string, {earlierSafetyCopy, status}: RestoreFacts): Prose[] {
+  const lines = [`safety copy of the previous state: ${volume}`, prose`to restore it: ${undoCommand(volume, status)}`]
+  if (earlierSafetyCopy !== undefined)
+    lines.push(prose`to restore the state before the earlier attempt: ${undoCommand(earlierSafetyCopy, status)}`)
+  return lines
+}
+
+function undoCommand(volume: string, status: string): Prose {
   const stop = status === 'stopped' ? [] : ['--stop']
   const needsTest = parseBackupVolume(volume)?.server === true
   const test = needsTest ? prose`${homelab`proxmox backup test ${volume} --full`}; ` : ''
-  return [
-    `safety copy of the previous state: ${volume}`,
-    prose`to restore it: ${test}${homelab`proxmox backup restore ${volume} --in-place ${stop}`}`,
-  ]
+  return prose`${test}${homelab`proxmox backup restore ${volume} --in-place ${stop}`}`
 }
 
 function nicCommand({type, vmid}: RestoreFacts, key: string): Prose {

@@ -50,6 +50,8 @@ export interface RestoredGuest extends GuestOnNode {
   readonly task: TaskReport
   /** In place: the backup of the previous state. */
   readonly safetyCopy?: BackupMade
+  /** The volume of the safety copy that the previous restore of this backup made. */
+  readonly earlierSafetyCopy?: string
   readonly unpluggedNics?: readonly string[]
   readonly leftOutMounts?: readonly LeftOutMount[]
   readonly emptyVolumes?: readonly string[]
@@ -213,7 +215,7 @@ export class BackupRestoreService extends Service {
       uninterruptible(waitOptions, this.clock),
     )
     return finished
-      .map((done) => ({...done, ...defined({safetyCopy: copy})}))
+      .map((done) => ({...done, ...defined({safetyCopy: copy, earlierSafetyCopy: prepared.earlierCopies?.[0]})}))
       .mapErr((failed) => withSafetyCopyHint(failed, copy))
   }
 

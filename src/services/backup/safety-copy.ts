@@ -73,21 +73,15 @@ export class SafetyCopies extends Service {
   }
 
   /**
-   * Names the safety copies from earlier restores of this backup, newest first. After an interrupted restore, a new copy
-   * only holds the overwritten guest. Undefined if the storages that can be listed have none.
+   * The volumes of the safety copies from earlier restores of this backup, newest first. After an interrupted restore, a new copy
+   * only holds the overwritten guest. Skips storages that cannot be listed.
    */
-  async earlierCopiesWarning(target: Guest, restored: Backup): Promise<Prose | undefined> {
+  async earlierCopies(target: Guest, restored: Backup): Promise<string[]> {
     const {backups} = await this.pve
       .service(BackupInventoryService)
       .list({node: target.node}, [target])
       .unwrapOr({backups: []})
-    const copies = backups.filter(({notes}) => restoredVolume(notes) === restored.volume).map(({volume}) => volume)
-    if (copies.length === 0) return undefined
-    return sentences(
-      `this restore was started before, so the new safety copy may not hold the original state of ${guestLabel(target)}`,
-      `Earlier safety ${copies.length === 1 ? 'copy' : 'copies'}: ${copies.slice(0, MAX_NAMED_COPIES).join(', ')}`,
-      copies.length > MAX_NAMED_COPIES && prose`To list the older ones: ${homelab`proxmox backup list ${target.vmid}`}`,
-    )
+    return backups.filter(({notes}) => restoredVolume(notes) === restored.volume).map(({volume}) => volume)
   }
 
   /** Estimates the size of a safety copy by the guest's data where that is known, and otherwise by its disks. */
@@ -182,4 +176,13 @@ function withoutCopy(target: Guest, {volume}: Backup, failed: Failure): Failure 
     message,
     hint: sentences(failed.hint, prose`To restore without a safety copy, which cannot be undone: ${command}`),
   }
+}
+
+/** The warning in the plan of a repeated restore. */
+export function earlierCopiesWarning(target: Guest, copies: readonly string[]): Prose {
+  return sentences(
+    `this restore was started before, so the new safety copy may not hold the original state of ${guestLabel(target)}`,
+    `Earlier safety ${copies.length === 1 ? 'copy' : 'copies'}: ${copies.slice(0, MAX_NAMED_COPIES).join(', ')}`,
+    copies.length > MAX_NAMED_COPIES && prose`To list the older ones: ${homelab`proxmox backup list ${target.vmid}`}`,
+  )
 }

@@ -86,7 +86,9 @@ for (const storage of ['nas', 'pbs'] as const) {
     it('a repeated restore names the safety copy of the first attempt, and a restore of another backup does not', async () => {
       await done('backup', 'run', 'git', '--storage', storage)
       const {safetyCopy} = await restore('git@latest')
-      expect(String((await restore('git@latest')).warnings)).to.contain(`Earlier safety copy: ${safetyCopy.volume}`)
+      const repeated = await restore('git@latest')
+      expect(repeated.earlierSafetyCopy).to.equal(safetyCopy.volume)
+      expect(String(repeated.warnings)).to.contain(`Earlier safety copy: ${safetyCopy.volume}`)
       expect(String((await restore(safetyCopy.volume)).warnings)).not.to.contain('Earlier safety')
     })
 

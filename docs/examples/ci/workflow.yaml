@@ -26,6 +26,7 @@ jobs:
       - run: npm install --global ./homelab-*.tgz
       - run: sh test-vm.sh
         env:
+          VM_POOL: ci # create it once: homelab proxmox pool create ci
           HOMELAB_ENDPOINTS: https://pve1.lan:8006,https://pve2.lan:8006
           HOMELAB_FINGERPRINT: ${{ vars.PVE_FINGERPRINTS }}
           HOMELAB_TOKEN_ID: ci@pve!runner

@@ -17,8 +17,8 @@ export const FIRST_STEPS = {
     ['Try a simulated cluster', 'simulator start'],
     ['Log in to your cluster', 'auth login https://pve1.lan:8006'],
     ['Automate backups and alerts', 'autopilot init'],
-    ['List all cluster commands', 'help proxmox'],
-    ['Show help for a command', 'help vm create'],
+    ['List every command', 'help all'],
+    ["Show a command's short help", 'vm create -h'],
   ],
 } as const
 

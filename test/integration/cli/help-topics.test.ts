@@ -69,6 +69,20 @@ describe('help topics', () => {
     expect(repeated.map(({id}) => id)).to.deep.equal([])
   })
 
+  it('help all prints every visible command with its summary on one line, without aliases', async () => {
+    const {stdout} = await runCommand(['help', 'all'])
+    const rows = stdout
+      .trimEnd()
+      .split('\n')
+      .slice(1)
+      .map((line) => line.replace(/ {2,}/, ': '))
+    const visible = (await allCommands()).filter(
+      ({hidden, hiddenAliases, id}) => !hidden && !hiddenAliases.includes(id),
+    )
+    expect(rows).to.have.members(visible.map(({id, summary}) => `${id.replaceAll(':', ' ')}: ${summary}`))
+    expect(stdout).to.contain('proxmox lxc start').and.not.contain('proxmox ct start')
+  })
+
   it('the root help suggests only commands that exist', async () => {
     const commands = await allCommands()
     const {stdout} = await runCommand(['--help'])

@@ -58,7 +58,17 @@ describe('the npm package', () => {
   it('the package contains only the program and its documents', () => {
     const tops = new Set(files.map((file) => file.split('/')[1]))
     expect([...tops].sort()).to.deep.equal(
-      ['CHANGELOG.md', 'LICENSE', 'README.md', 'bin', 'dist', 'docs', 'oclif.manifest.json', 'package.json'].sort(),
+      [
+        'CHANGELOG.md',
+        'LICENSE',
+        'README.md',
+        'bin',
+        'dist',
+        'docs',
+        'oclif.manifest.json',
+        'package.json',
+        'skills',
+      ].sort(),
     )
     expect(files.filter((file) => file.startsWith('package/bin/')).sort()).to.deep.equal([
       'package/bin/package.json',

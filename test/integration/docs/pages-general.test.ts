@@ -1,3 +1,5 @@
-import {describePages} from '../../helpers/cli/documents.js'
+import {describeDocuments, describePages} from '../../helpers/cli/documents.js'
 
 describePages('general')
+
+describe('the skill for coding agents', () => describeDocuments(['skills/homelab/SKILL.md']))

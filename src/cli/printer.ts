@@ -83,6 +83,7 @@ export class Printer {
       ...defined({terminalWidth: terminalWidth(stdout)}),
       ...(this.parser.jsonFields !== undefined && {fields: this.parser.jsonFields, command: this.definition}),
       wide: this.parser.flags?.wide === true || this.parser.flags?.output === 'wide',
+      nowMs: this.command.runtime.now(),
       colored: wantsColor(stdout, this.command.runtime.env),
     }
   }

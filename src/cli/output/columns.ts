@@ -27,6 +27,28 @@ export interface Column<Row> {
   readonly isText?: boolean
   /** A text that must be read completely: if the table is too wide, or the text suggests a command, it is printed below it. */
   readonly isFootnote?: boolean
+  /** Makes the column optional on a terminal: the space that the others leave goes to rank 1 first, then to rank 2. */
+  readonly rank?: number
+  /** True if the column may be shortened, but is omitted only after all others that can be. */
+  readonly dropLast?: boolean
+  /** True if a long value wraps on a terminal, when a single object is printed. Not for values that people copy. */
+  readonly wraps?: boolean
+  /** Overrides for the default table on a terminal. They do not apply to pipes, `--columns` and `--wide`. */
+  readonly terminal?: {
+    readonly key?: string
+    readonly default?: boolean
+    readonly format?: (value: unknown, row: Row, nowMs: number) => Prose
+  }
+}
+
+/** The default columns on a terminal, in their short forms. Relative times count from `nowMs`. */
+export function terminalColumns<Row>(columns: readonly Column<Row>[], nowMs: number): Column<Row>[] {
+  return columns
+    .map((column): Column<Row> => {
+      const {format, ...overrides} = column.terminal ?? {}
+      return {...column, ...overrides, ...(format && {format: (value, row) => format(value, row, nowMs)})}
+    })
+    .filter((column) => column.default !== false)
 }
 
 /** The value at a path such as `placement.node`; undefined if a part of the path does not exist. */

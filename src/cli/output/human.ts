@@ -13,6 +13,20 @@ export const asShareOf = (used: number | undefined, all: number | undefined): st
   return `${asBytes(used)} of ${asBytes(all)}${all > 0 ? ` (${asPercent(used / all)})` : ''}`
 }
 
+/** Formats usage in the unit of the total: `3.2/8 GiB`. Without any usage, as for a stopped guest, only the total. */
+export const asShortShare = (usedBytes: number | undefined, totalBytes: number): string => {
+  if (!usedBytes || !totalBytes) return formatSize(totalBytes)
+  const used = usedBytes / 1024 ** Math.floor(Math.log2(totalBytes) / 10)
+  return `${Number(used.toFixed(used >= 100 ? 0 : 1))}/${formatSize(totalBytes)}`
+}
+
+/** Formats an ISO 8601 time by its distance from now, in the largest unit: `4h ago`, `in 2d`. */
+export const asRelativeTime = (value: unknown, nowMs: number): string => {
+  const seconds = (Date.parse(String(value)) - nowMs) / 1000
+  const [distance] = formatDuration(Math.abs(seconds)).split(' ')
+  return seconds > 0 ? `in ${distance}` : `${distance} ago`
+}
+
 export const asRate = (value: unknown): string => `${asBytes(value)}/s`
 
 export const asList = (value: unknown): string => (Array.isArray(value) ? value.join(',') : String(value))

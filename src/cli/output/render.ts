@@ -1,7 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
-import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
+import {fieldAt, selectColumns, sortRows, terminalColumns, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
-import {renderFields, renderTable} from './table.js'
+import {hiddenColumnsLine, renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
 import {jsonOutput} from '../../domain/text/suggestions.js'
 import {withWholeSeconds} from '../../domain/time/output.js'
@@ -29,6 +29,8 @@ export interface RenderOptions {
   readonly terminalWidth?: number
   /** Show all columns, regardless of the width. */
   readonly wide?: boolean
+  /** The current time, for short forms such as `4h ago`. Without it, tables use no short forms. */
+  readonly nowMs?: number
   readonly colored?: boolean
   readonly hints?: Hints
 }
@@ -98,12 +100,18 @@ export async function render<Row>(
     case 'table': {
       if (view.text !== undefined) return ok(await renderText(view.text, view, options))
       const isList = view.rows !== undefined || Array.isArray(value)
-      if (!isList) return ok(renderFields(rows[0] as Row, selected.value, options.hints))
-      const table = renderTable(sorted.value, selected.value, {
+      if (!isList) return ok(renderFields(rows[0] as Row, selected.value, options.hints, options.terminalWidth))
+      const {nowMs} = options
+      const maxWidth = options.wide === true ? undefined : options.terminalWidth
+      const isShort = maxWidth !== undefined && nowMs !== undefined && options.columns === undefined
+      const table = renderTable(sorted.value, isShort ? terminalColumns(columns, nowMs) : selected.value, {
         header: options.header,
         hints: options.hints,
         mayDrop: options.columns === undefined,
-        ...(options.terminalWidth === undefined || options.wide === true ? {} : {maxWidth: options.terminalWidth}),
+        ...(maxWidth !== undefined && {
+          maxWidth,
+          hiddenNote: (headers) => dim(hiddenColumnsLine(headers, maxWidth), options),
+        }),
         ...(options.colored === true && {paint: await stateColors()}),
       })
       if (!options.header) return ok(table)
@@ -121,6 +129,10 @@ async function renderText<Row>(raw: Prose, view: View<Row>, options: RenderOptio
   const wrapped = wrapProse(raw, view.verbatim === true ? undefined : options.terminalWidth)
   const text = wrapped === '' || wrapped.endsWith('\n') ? wrapped : `${wrapped}\n`
   return options.colored === true && view.paint !== undefined && text !== '' ? view.paint(text) : text
+}
+
+function dim(text: string, {colored}: RenderOptions): string {
+  return colored === true ? `\u001B[2m${text}\u001B[22m` : text
 }
 
 const STATE_FIELD = /(status|state|outcome|health)$/i

@@ -1,7 +1,7 @@
 import {fieldAt, headerOf, type Column} from './columns.js'
 import {asTime} from './human.js'
 import {printable, textWidth, truncate, truncateMiddle} from './text-width.js'
-import {wrapProse} from './wrap.js'
+import {wrapHelp, wrapProse} from './wrap.js'
 import type {Hints} from './hints.js'
 import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
 
@@ -15,6 +15,8 @@ interface TableOptions {
   readonly hints?: Hints | undefined
   /** Colours a cell. */
   readonly paint?: (text: string, column: Column<never>) => string
+  /** Formats a line below the table, from the headings of the omitted columns. */
+  readonly hiddenNote?: (headers: readonly string[]) => string
 }
 
 const GAP = '  '
@@ -38,9 +40,8 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
     const width = lines.reduce((widest, line) => Math.max(widest, textWidth(line)), 0)
     return {column, lines, right, width}
   })
-  const lineWidth = measured.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length)
   const mayMove = options.maxWidth !== undefined && options.mayDrop !== false
-  const isTooWide = lineWidth > (options.maxWidth ?? Infinity)
+  const isTooWide = lineWidth(measured) > (options.maxWidth ?? Infinity)
   const hasCommand = (column: Column<Row>) => rows.some((row) => cellOf(row, column) instanceof Advice)
   const below = columns.find((column) => mayMove && column.isFootnote && (isTooWide || hasCommand(column)))
   if (below !== undefined && below !== columns[0]) {
@@ -48,7 +49,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
     return renderTable(rows, others, options) + footnotes(rows, columns[0]!, below, options)
   }
 
-  const shown = fit(measured, options)
+  const shown = fit(chooseByRank(measured, options), options)
   const {paint} = options
   const line = (i: number): string =>
     shown
@@ -60,7 +61,21 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
       })
       .join(GAP)
       .trimEnd()
-  return (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
+  const table = (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
+  const hidden = columns.filter((column) => !shown.some((entry) => entry.column === column))
+  if (hidden.length === 0 || !options.header || options.hiddenNote === undefined) return table
+  return `${table}${options.hiddenNote(hidden.map((column) => printable(headerOf(column))))}\n`
+}
+
+/** Names as many hidden columns as fit on a line. It suggests `-o wide`, because only lists have `--wide`. */
+export function hiddenColumnsLine(headers: readonly string[], maxWidth: number): string {
+  for (let count = headers.length; count > 0; count -= 1) {
+    const more = count < headers.length ? ` and ${headers.length - count} more` : ''
+    const line = `Hidden columns: ${headers.slice(0, count).join(', ')}${more} (use -o wide)`
+    if (textWidth(line) <= maxWidth) return line
+  }
+
+  return `${headers.length} hidden (use -o wide)`
 }
 
 /** Returns the texts of a column as paragraphs, each once, with the names of its rows. */
@@ -83,14 +98,22 @@ function footnotes<Row>(
 }
 
 /** Prints a single object as lines of `label  value`. Fields without a value are omitted. */
-export function renderFields<Row>(row: Row, columns: readonly Column<Row>[], hints?: Hints): string {
+export function renderFields<Row>(
+  row: Row,
+  columns: readonly Column<Row>[],
+  hints?: Hints,
+  maxWidth = Infinity,
+): string {
   const present = columns.filter((column) => fieldAt(row, column.key) !== undefined)
   const labels = present.map((column) => printable(sentenceCase(headerOf(column))))
   const width = labels.reduce((widest, label) => Math.max(widest, textWidth(label)), 0)
   return present
     .map((column, i) => {
       const label = labels[i] ?? ''
-      return `${label}${' '.repeat(width - textWidth(label))}${GAP}${cellText(row, column, hints)}\n`
+      const indent = ' '.repeat(width) + GAP
+      const text = cellText(row, column, hints)
+      const value = column.wraps ? wrapHelp(text, maxWidth - indent.length).replaceAll('\n', `\n${indent}`) : text
+      return `${label}${indent.slice(textWidth(label))}${value}\n`
     })
     .join('')
 }
@@ -126,6 +149,28 @@ interface Measured<Row> {
   readonly width: number
 }
 
+function lineWidth(columns: readonly {readonly width: number}[]): number {
+  return columns.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length)
+}
+
+/** Keeps the columns without a rank, and adds the others by rank where they fit. Only texts are shortened for that. */
+function chooseByRank<Row>(
+  all: readonly Measured<Row>[],
+  {maxWidth, mayDrop = true}: TableOptions,
+): readonly Measured<Row>[] {
+  if (maxWidth === undefined || !mayDrop) return all
+  const chosen = new Map<Column<Row>, Measured<Row>>()
+  for (const entry of all.toSorted((a, b) => (a.column.rank ?? 0) - (b.column.rank ?? 0))) {
+    const {column, right, width} = entry
+    const free = maxWidth - lineWidth([...chosen.values()]) - GAP.length
+    const minWidth = right || column.isId ? width : Math.min(width, MIN_WIDTH)
+    if (column.rank === undefined) chosen.set(column, entry)
+    else if (minWidth <= free) chosen.set(column, {...entry, width: Math.min(width, free)})
+  }
+
+  return all.flatMap(({column}) => chosen.get(column) ?? [])
+}
+
 /**
  * Chooses columns so that a line fits: first UPIDs and volume names are shortened, then the columns on the right. The result can
  * still be too wide if only essential columns are left.
@@ -135,7 +180,7 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
   const isEssential = ({column}: Measured<Row>) =>
     column.whole ?? (column.format === asTime || ESSENTIAL.test(column.key))
   for (let shown = all; ;) {
-    const excess = shown.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length) - maxWidth
+    const excess = lineWidth(shown) - maxWidth
     if (excess <= 0) return shown
     const id = shown.find(({column}) => column.isId === true)
     if (id !== undefined && id.width - excess >= MIN_ID_WIDTH)
@@ -144,11 +189,10 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
     const shortened =
       id === undefined ? shorten(shown, excess, (entry) => !entry.right && !isEssential(entry)) : undefined
     if (shortened !== undefined) return shortened
+    const optional = shown.filter((entry) => entry !== id && !isEssential(entry) && entry.column.isText !== true)
     // The first column is never omitted, because it identifies the row.
     const victim =
-      id === undefined || id === shown[0]
-        ? shown.findLast((entry) => entry !== id && !isEssential(entry) && entry.column.isText !== true)
-        : id
+      id === undefined || id === shown[0] ? (optional.findLast(({column}) => !column.dropLast) ?? optional.at(-1)) : id
     if (!mayDrop || victim === undefined) return shown
     shown = shown.filter((entry) => entry !== victim)
   }

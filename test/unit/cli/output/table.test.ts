@@ -1,9 +1,40 @@
 import {expect} from 'chai'
-import {render, stateColors} from '../../../../src/cli/output/render.js'
-import {renderFields, renderTable} from '../../../../src/cli/output/table.js'
+import {asRelativeTime, asShortShare} from '../../../../src/cli/output/human.js'
+import {render, type RenderOptions, stateColors} from '../../../../src/cli/output/render.js'
+import {hiddenColumnsLine, renderFields, renderTable} from '../../../../src/cli/output/table.js'
 import {printable, truncate, truncateMiddle} from '../../../../src/cli/output/text-width.js'
 
 const options = {format: 'table', header: true} as const
+
+describe('ranks and short forms', () => {
+  const rows = [{name: 'n'.repeat(30), minor: 1, major: 2}]
+  const columns = [{key: 'name'}, {key: 'minor', rank: 2}, {key: 'major', rank: 1, terminal: {format: () => 'short'}}]
+  const table = async (more: Partial<RenderOptions>) =>
+    (await render(rows, {columns}, {...options, nowMs: 0, ...more}))._unsafeUnwrap()
+
+  it('a terminal keeps the more important column, and names the other in a dim line', async () => {
+    expect(await table({terminalWidth: 40, colored: true})).to.contain(
+      'n  short\n\u001B[2mHidden columns: MINOR (use -o wide)\u001B[22m\n',
+    )
+  })
+
+  it('pipes, --wide and --columns get all columns in their long forms', async () => {
+    for (const more of [{}, {terminalWidth: 40, wide: true}, {terminalWidth: 40, columns: ['name', 'minor', 'major']}])
+      expect(await table(more)).to.match(/n +1 +2\n$/)
+  })
+
+  it('the note about hidden columns stays on one line', () => {
+    expect(hiddenColumnsLine(['NOTES', 'VOLUME', 'STORAGE'], 50)).to.equal(
+      'Hidden columns: NOTES and 2 more (use -o wide)',
+    )
+  })
+
+  it('short forms use one unit', () => {
+    expect(asShortShare(2 ** 29, 2 ** 30)).to.equal('0.5/1 GiB')
+    expect(asShortShare(0, 2 ** 29)).to.equal('512 MiB')
+    expect(asRelativeTime('2027-01-01T00:00:00Z', Date.UTC(2027, 0, 1, 4, 30))).to.equal('4h ago')
+  })
+})
 
 describe('a table on a narrow terminal', () => {
   const widths = (row: Record<string, string>, columns: readonly {readonly key: string}[], maxWidth: number) =>

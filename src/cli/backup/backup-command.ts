@@ -30,14 +30,14 @@ export const backupColumns: readonly Column<WithCreatedAt<Backup>>[] = [
   {key: 'type', default: false},
   {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
   {key: 'format', default: false},
-  {key: 'protected', format: asTick},
+  {key: 'protected', format: asTick, rank: 1},
   {key: 'verified', format: asTick, default: false},
   {key: 'encrypted', format: asTick, default: false},
-  {key: 'notes', format: asFirstLine},
-  {key: 'storage', default: false},
+  {key: 'notes', format: asFirstLine, rank: 3},
+  {key: 'storage', default: false, whole: true, terminal: {default: true}},
   {key: 'node', default: false},
   {key: 'shared', format: asTick, default: false},
-  {key: 'volume', isId: true},
+  {key: 'volume', isId: true, rank: 2},
 ]
 
 export const backupFields: readonly Column<WithCreatedAt<Backup>>[] = [

@@ -1,7 +1,7 @@
 import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
 import {allContextsFlag, ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
-import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
+import {asList, asBytes, asPercent, asShortShare, asUptime} from '../output/human.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
 import type {GuestWithAddresses} from '../../services/guest/addresses.js'
@@ -50,17 +50,29 @@ export const guestColumns: readonly Column<Guest>[] = [
   // Proxmox VE reports templates as stopped, although they cannot be started.
   {key: 'status', format: (status, {template}) => (template && status === 'stopped' ? 'template' : String(status))},
   {key: 'template', default: false},
-  {key: 'cpus', header: 'CPUS', align: 'right'},
-  {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right'},
-  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right'},
-  {key: 'memoryBytes', header: 'MEMORY', format: asBytes, align: 'right'},
-  {key: 'diskBytes', header: 'DISK', format: asBytes, align: 'right'},
+  {key: 'cpus', header: 'CPUS', align: 'right', rank: 5},
+  {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right', rank: 1},
+  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right', terminal: {default: false}},
+  {
+    key: 'memoryBytes',
+    header: 'MEMORY',
+    format: asBytes,
+    align: 'right',
+    terminal: {format: (total, {memoryUsedBytes}) => asShortShare(memoryUsedBytes, Number(total))},
+  },
+  {key: 'diskBytes', header: 'DISK', format: asBytes, align: 'right', rank: 4},
   {key: 'diskUsedBytes', header: 'DISK USED', format: asBytes, align: 'right', default: false},
   {key: 'netInBytes', header: 'NET IN', format: asBytes, align: 'right', default: false},
   {key: 'netOutBytes', header: 'NET OUT', format: asBytes, align: 'right', default: false},
   // Proxmox VE reports 0 for stopped guests.
-  {key: 'uptimeSeconds', header: 'UPTIME', format: (value) => (value === 0 ? '-' : asUptime(value)), align: 'right'},
-  {key: 'tags', format: asList},
+  {
+    key: 'uptimeSeconds',
+    header: 'UPTIME',
+    format: (value) => (value === 0 ? '-' : asUptime(value)),
+    align: 'right',
+    rank: 2,
+  },
+  {key: 'tags', format: asList, rank: 3},
   {key: 'pool', default: false},
   {key: 'lock', default: false},
   {key: 'haState', header: 'HA', default: false},

@@ -2,21 +2,37 @@ import {formatRetention, type Retention} from '../../domain/backup/retention.js'
 import type {ChangedJob, JobGuest, JobPreview, JobView} from '../../services/job/jobs.js'
 import type {ChangeText} from '../change.js'
 import type {Column} from '../output/columns.js'
-import {asTime} from '../output/human.js'
+import {asRelativeTime, asTime} from '../output/human.js'
 import {homelab} from '../../domain/text/advice.js'
 
 export const jobColumns: readonly Column<JobView>[] = [
   {key: 'id', header: 'ID', whole: true},
-  {key: 'enabled', format: (value) => (value === true ? 'yes' : 'no')},
+  {key: 'enabled', format: (value) => (value === true ? 'yes' : 'no'), terminal: {default: false}},
   {key: 'schedule'},
-  {key: 'nextRunAt', header: 'NEXT', format: asTime},
-  {key: 'lastRun.startedAt', header: 'LAST RUN', format: asTime},
+  {
+    key: 'nextRunAt',
+    header: 'NEXT',
+    format: asTime,
+    // This replaces ENABLED, so it needs a key that is present even if there is no next run.
+    terminal: {key: 'enabled', format: (_value, job, nowMs) => nextRunText(job, nowMs)},
+  },
+  {
+    key: 'lastRun.startedAt',
+    header: 'LAST RUN',
+    format: asTime,
+    terminal: {format: (time, _job, nowMs) => asRelativeTime(time, nowMs)},
+  },
   {key: 'lastRun.state', header: 'RESULT'},
   // The key is `all` because that field is always present, unlike the other fields that select guests.
-  {key: 'all', header: 'GUESTS', format: (_value, job) => coverageOf(job)},
-  {key: 'storage'},
-  {key: 'keep', format: (value) => formatRetention(value as Retention)},
-  {key: 'comment'},
+  {key: 'all', header: 'GUESTS', format: (_value, job) => coverageOf(job), dropLast: true},
+  {key: 'storage', whole: true},
+  {
+    key: 'keep',
+    format: (value) => formatRetention(value as Retention),
+    rank: 1,
+    terminal: {format: (value) => formatRetention(value as Retention).replaceAll('keep-', '')},
+  },
+  {key: 'comment', rank: 2},
   {key: 'guests', header: 'NAMED', default: false, format: (value) => guestNames(value as JobGuest[])},
   {key: 'pool', default: false},
   {key: 'exclude', default: false, format: (value) => guestNames(value as JobGuest[])},
@@ -32,6 +48,11 @@ export const jobColumns: readonly Column<JobView>[] = [
   {key: 'mailNotification', default: false},
   {key: 'notificationMode', default: false},
 ]
+
+function nextRunText({enabled, nextRunAt}: JobView, nowMs: number): string {
+  if (!enabled) return 'disabled'
+  return nextRunAt === undefined ? '-' : asRelativeTime(nextRunAt, nowMs)
+}
 
 /** Describes the guests of a job, e.g. `web, db`, `all but scratch` or `pool lab on pve1`. */
 export function coverageOf({

@@ -2,36 +2,45 @@ import type {ClusterHealth} from '../../services/cluster/health.js'
 import type {QuorumDevice} from '../../domain/cluster/votes.js'
 import type {ClusterOverview, NodeOverview} from '../../services/cluster/status.js'
 import type {Column} from '../output/columns.js'
-import {asBytes, asPercent, asUptime} from '../output/human.js'
-import {renderTable} from '../output/table.js'
+import {asBytes, asPercent, asShortShare, asUptime} from '../output/human.js'
+import type {View} from '../output/format.js'
 
 const columns: readonly Column<NodeOverview>[] = [
-  {key: 'node'},
+  {key: 'node', whole: true},
   {key: 'status'},
-  {key: 'version'},
-  {key: 'loadAverage', header: 'LOAD', format: (value) => (value as number[]).join(' ')},
+  {key: 'version', rank: 2},
+  {key: 'loadAverage', header: 'LOAD', format: (value) => (value as number[]).join(' '), rank: 3},
   {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right'},
-  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right'},
-  {key: 'memoryBytes', header: 'MEMORY', format: asBytes, align: 'right'},
-  {key: 'uptimeSeconds', header: 'UPTIME', format: asUptime, align: 'right'},
+  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right', terminal: {default: false}},
+  {
+    key: 'memoryBytes',
+    header: 'MEMORY',
+    format: asBytes,
+    align: 'right',
+    terminal: {format: (total, {memoryUsedBytes}) => asShortShare(memoryUsedBytes, Number(total))},
+  },
+  {key: 'uptimeSeconds', header: 'UPTIME', format: asUptime, align: 'right', rank: 1},
   {
     key: 'storages',
     header: 'STORAGE',
-    format: (value) =>
-      (value as NodeOverview['storages'])
-        .map(
-          ({storage, usedBytes, totalBytes}) =>
-            `${storage} ${asPercent(totalBytes === 0 ? 0 : usedBytes / totalBytes)}`,
-        )
-        .join(', '),
+    format: (_value, {storages}) => storagesText(storages),
+    // The fullest come first, because a long list is cut off.
+    terminal: {
+      format: (_value, {storages}) => storagesText(storages.toSorted((a, b) => usedFraction(b) - usedFraction(a))),
+    },
   },
 ]
 
-/**
- * Formats the cluster status for a terminal.
- * @param maxWidth width of the table, in terminal cells
- */
-export function clusterStatusText(overview: ClusterHealth, maxWidth?: number): string {
+function storagesText(storages: NodeOverview['storages']): string {
+  return storages.map((entry) => `${entry.storage} ${asPercent(usedFraction(entry))}`).join(', ')
+}
+
+function usedFraction({totalBytes, usedBytes}: NodeOverview['storages'][number]): number {
+  return totalBytes === 0 ? 0 : usedBytes / totalBytes
+}
+
+/** The cluster status as a table of nodes, with the quorum above it and remarks below. */
+export function clusterStatusView(overview: ClusterHealth): View<NodeOverview> {
   const head = overview.standalone ? 'single server, no cluster' : `cluster ${overview.name ?? ''}: ${quorum(overview)}`
   const {ceph, ha, quorumDevice, remarks} = overview
   const more = [
@@ -40,11 +49,7 @@ export function clusterStatusText(overview: ClusterHealth, maxWidth?: number): s
     ...(ceph === undefined ? [] : [`Ceph: ${ceph}`]),
     ...remarks.map((remark) => `! ${remark}`),
   ]
-  const table = renderTable(overview.nodes, columns, {
-    header: true,
-    ...(maxWidth !== undefined && {maxWidth}),
-  }).trimEnd()
-  return [head, '', table, ...(more.length > 0 ? ['', ...more] : [])].join('\n')
+  return {headline: head, rows: overview.nodes, columns, footer: more.join('\n')}
 }
 
 /** Describes a quorum device: `quorum device 192.0.2.9:5403: connected, 1 vote (Fifty-Fifty split)`. */

@@ -13,8 +13,8 @@ import type {GuestUsage, StorageUsage} from '../../services/storage/usage.js'
 import type {Column} from '../output/columns.js'
 
 const facts = [
-  {key: 'content'},
-  {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right'},
+  {key: 'content', rank: 2},
+  {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right', rank: 5},
   {key: 'freeBytes', header: 'FREE', format: asBytes, align: 'right', whole: true},
   {key: 'totalBytes', header: 'TOTAL', format: asBytes, align: 'right', whole: true},
   {key: 'usedFraction', header: 'USE%', format: asPercent, align: 'right', whole: true},
@@ -23,19 +23,19 @@ const facts = [
 
 export const storageColumns: readonly Column<NodeStorageRow | StorageRow>[] = [
   {key: 'storage', whole: true},
-  {key: 'type'},
+  {key: 'type', rank: 1},
   {key: 'status'},
-  {key: 'shared'},
-  {key: 'nodes'},
+  {key: 'shared', rank: 4},
+  {key: 'nodes', rank: 3},
   ...facts,
 ]
 
 export const nodeStorageColumns: readonly Column<NodeStorageRow | StorageRow>[] = [
   {key: 'storage', whole: true},
   {key: 'node'},
-  {key: 'type'},
+  {key: 'type', rank: 1},
   {key: 'status'},
-  {key: 'shared'},
+  {key: 'shared', rank: 4},
   ...facts,
 ]
 

@@ -56,7 +56,7 @@ async function columnLines(): Promise<string> {
     const {columns} = new List([], config)
     if (columns === undefined) continue
     lines.push(command.id.replaceAll(':', ' '))
-    for (const {format, key, ...facts} of columns)
+    for (const {format, key, terminal: _terminal, ...facts} of columns)
       lines.push(
         `  ${[key, ...Object.entries(facts).map((fact) => fact.join('='))].join(' ')}${format === undefined ? '' : ' formatted'}`,
       )

@@ -1,5 +1,5 @@
 import {BaseCommand} from '../../../cli/base-command.js'
-import {clusterStatusText} from '../../../cli/node/cluster-table.js'
+import {clusterStatusView} from '../../../cli/node/cluster-table.js'
 import {ClusterHealthService, type ClusterHealth} from '../../../services/cluster/health.js'
 
 export default class ClusterStatusCommand extends BaseCommand<ClusterHealth> {
@@ -15,7 +15,7 @@ export default class ClusterStatusCommand extends BaseCommand<ClusterHealth> {
     await this.parse(ClusterStatusCommand)
     const health = await this.use(ClusterHealthService)
     const overview = await this.unwrap(health.status())
-    const {stdout} = this.runtime
-    return this.present(overview, {text: clusterStatusText(overview, stdout.isTTY ? stdout.columns : undefined)})
+    // In CSV, the row is the cluster, not a node.
+    return this.present(overview, this.format === 'table' ? clusterStatusView(overview) : {})
   }
 }

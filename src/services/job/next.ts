@@ -54,6 +54,14 @@ export class JobNextService extends Service {
     })
   }
 
+  /** The time zones in which the job's schedule is read. Offline and unreadable nodes are left out. */
+  async zonesOf(job: Pick<BackupJob, 'node'>): Promise<string[]> {
+    const {nodes} = await this.cluster.resources().unwrapOr({nodes: []})
+    const running = nodes.filter(({node, status}) => status === 'online' && node === (job.node ?? node))
+    const zones = await this.zones(running.map(({node}) => node))
+    return [...new Set(zones.values())]
+  }
+
   private async plan(
     jobs: readonly Entry[],
     guests: readonly Guest[],

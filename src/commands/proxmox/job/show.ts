@@ -1,7 +1,8 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {guestNames, jobColumns} from '../../../cli/job/table.js'
+import {jobFields} from '../../../cli/job/fields.js'
 import {BackupJobService, type JobDetails} from '../../../services/job/jobs.js'
+import {JobNextService} from '../../../services/job/next.js'
 
 export default class JobShow extends BaseCommand<JobDetails> {
   static override summary = "Show a backup job's settings, guests and excluded disks."
@@ -14,19 +15,7 @@ export default class JobShow extends BaseCommand<JobDetails> {
     const {args} = await this.parse(JobShow)
     const jobs = await this.use(BackupJobService)
     const job = await this.unwrap(jobs.show(args.job))
-    return this.present<JobDetails, JobDetails>(job, {
-      columns: [
-        ...jobColumns.map((column) => ({...column, default: true})),
-        {key: 'saves', format: () => guestNames(job.saves)},
-        {
-          key: 'excludedDisks',
-          header: 'WITHOUT DISKS',
-          format: () =>
-            job.saves
-              .flatMap(({excludedDisks, name, vmid}) => excludedDisks.map(({key}) => `${key} of ${name ?? vmid}`))
-              .join(', '),
-        },
-      ],
-    })
+    const zones = this.format === 'table' ? await (await this.use(JobNextService)).zonesOf(job) : []
+    return this.present<JobDetails, JobDetails>(job, {columns: jobFields(job, zones, this.runtime.now())})
   }
 }

@@ -3,6 +3,7 @@ import {CURRENT, type Snapshot} from '../../domain/snapshot/snapshot.js'
 import {treeOf, type TreeLine} from '../../domain/snapshot/tree.js'
 import type {GuestSnapshots} from '../../services/snapshot/snapshots.js'
 import {asYes, asTime} from '../output/human.js'
+import {truncate} from '../output/text-width.js'
 import type {Column} from '../output/columns.js'
 
 /** A snapshot with its guest. */
@@ -47,13 +48,15 @@ export function snapshotRows({guest, set}: GuestSnapshots): SnapshotRow[] {
   return set.snapshots.map((snapshot) => snapshotRow(guest, snapshot, snapshot.name === set.parent))
 }
 
-/** Prints the snapshots as a tree. */
-export function snapshotTree({guest, set}: GuestSnapshots, ascii: boolean): string {
+/** Prints the snapshots as a tree. Lines are cut off at `maxWidth` terminal cells. */
+export function snapshotTree({guest, set}: GuestSnapshots, ascii: boolean, maxWidth = Infinity): string {
+  const heading = `${guestLabel(guest)} on ${guest.node}`
+  if (set.snapshots.length === 0) return `${heading}: no snapshots`
   const lines = treeOf(set).map((line) => ({...line, branch: ascii ? inAscii(line.branch) : line.branch}))
   const width = Math.max(...lines.map((line) => [...title(line)].length))
   return [
-    `${guestLabel(guest)} on ${guest.node}`,
-    ...lines.map((line) => `${title(line).padEnd(width)}  ${about(line, set.running)}`.trimEnd()),
+    heading,
+    ...lines.map((line) => truncate(`${title(line).padEnd(width)}  ${about(line, set.running)}`.trimEnd(), maxWidth)),
   ].join('\n')
 }
 

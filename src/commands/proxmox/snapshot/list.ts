@@ -5,6 +5,7 @@ import {globalFlags} from '../../../cli/global-flags.js'
 import {snapshotColumns, snapshotRows, snapshotTree, type SnapshotRow} from '../../../cli/snapshot/table.js'
 import {exitCodeOfResults} from '../../../cli/output/results.js'
 import {isAsciiOnly} from '../../../cli/output/sparkline.js'
+import {terminalWidth} from '../../../cli/output/wrap.js'
 import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {Failure} from '../../../domain/failure.js'
@@ -53,11 +54,12 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
       .filter(({set}) => !everywhere || set.snapshots.length > 0)
     const rows = shown.flatMap((guest) => snapshotRows(guest))
     const ascii = isAsciiOnly(this.runtime.env)
+    const width = flags.wide || flags.output === 'wide' ? undefined : terminalWidth(this.runtime.stdout)
+    const trees = rows.length === 0 ? [] : shown.map((guest) => snapshotTree(guest, ascii, width))
     return this.present<SnapshotRow[], SnapshotRow>(rows, {
       columns: snapshotColumns,
       empty: 'no snapshots found',
-      ...(flags.columns === undefined &&
-        flags.sort === undefined && {text: shown.map((guest) => snapshotTree(guest, ascii)).join('\n\n')}),
+      ...(flags.columns === undefined && flags.sort === undefined && {text: trees.join('\n\n')}),
     })
   }
 }

@@ -7,8 +7,11 @@ import {singleLine} from '../output/wrap.js'
 
 const MAX_NAMES = 3
 
-/** Prints each problem with its evidence, followed by the command that fixes it. */
-export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number): Prose {
+/**
+ * Prints each problem with its evidence, followed by the command that fixes it.
+ * @param isTerminal puts the message below a heading that rarely wraps; in a pipe they share a line, for `grep`
+ */
+export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number, isTerminal = false): Prose {
   if (findings.length === 0) return 'no problems found'
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
@@ -19,12 +22,14 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
     // One command can fix several problems, so it is printed only once.
     const isNew = fix !== undefined && !fixes.has(String(fix))
     if (isNew) fixes.add(String(fix))
+    const heading = isTerminal ? shortened(subject) : `${shortened(subject)}: ${message}`
+    const explanation = evidence ? prose`${message}: ${evidence}` : message
     const lines = findingLines({
       severity,
       code,
-      message: oneLine(`${shortened(subject)}: ${message}`),
-      advice: singleLine(evidence ?? ''),
-      fix: isNew ? fix : undefined,
+      message: oneLine(heading),
+      advice: singleLine(isTerminal ? explanation : (evidence ?? '')),
+      ...(isNew && {fix: isTerminal ? prose`To fix it: ${fix}` : fix}),
     })
     return joinProse(lines, '\n')
   })

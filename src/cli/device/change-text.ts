@@ -1,4 +1,4 @@
-import type {DiskLine} from '../../domain/device/disks.js'
+import {hasStalePendingSize, type DiskLine} from '../../domain/device/disks.js'
 import type {NicLine} from '../../domain/device/nics.js'
 import {topicOf, guestLabel} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -24,7 +24,12 @@ export function changedText(change: DeviceChange): Prose {
   if (change.upid !== undefined && change.task === undefined) return change.upid
   if (!change.changed) return `${key} of ${label}: no changes${facts(change)}${restart(change)}`
   const warned = change.task?.outcome === 'warnings' ? `, with warnings (${change.task.exitStatus})` : ''
-  return joinProse([`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)], '\n')
+  const lines = [`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)]
+  if (action === 'resize' && change.disk !== undefined && hasStalePendingSize(change.disk))
+    lines.push(
+      'the disk has grown, but its pending change could not be updated, and will show the old size after a restart',
+    )
+  return joinProse(lines, '\n')
 }
 
 export function plannedText(preview: DevicePreview): string {
@@ -65,7 +70,8 @@ function nicText(nic: NicLine): string {
   return parts.filter((part) => part !== undefined && part !== '').join(', ')
 }
 
-function facts({disk, nic, previousSizeBytes, previousStorage, to, volume}: DeviceFacts): string {
+function facts(change: DeviceChange | DevicePreview): string {
+  const {action, disk, nic, previousSizeBytes, previousStorage, to, volume} = change
   if (to !== undefined) {
     return ` to ${to.name ?? to.vmid} as ${to.key}${to.volume === undefined ? '' : `: ${to.volume}`}`
   }
@@ -74,7 +80,9 @@ function facts({disk, nic, previousSizeBytes, previousStorage, to, volume}: Devi
   if (disk === undefined) return volume === undefined ? '' : `: ${volume}`
   const before = previousSizeBytes === undefined ? '' : `, before ${formatSize(previousSizeBytes)}`
   const from = previousStorage === undefined || previousStorage === disk.storage ? '' : `, from ${previousStorage}`
-  return `: ${diskText(disk.next ?? disk)}${before}${from}`
+  // A resize or a move acts on the attached volume at once, even if another change is pending.
+  const shown = action === 'resize' || action === 'move' ? disk : (disk.next ?? disk)
+  return `: ${diskText(shown)}${before}${from}`
 }
 
 function restart({restartNeeded}: DeviceFacts): string {

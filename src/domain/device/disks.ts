@@ -101,6 +101,11 @@ export function diskAt(type: GuestType, settings: GuestSettings, key: string): G
   }
 }
 
+/** True if a pending change keeps the volume, but has another size. Proxmox VE resizes only the active entry. */
+export function hasStalePendingSize({next, sizeBytes, volume}: GuestDisk): boolean {
+  return next?.volume === volume && next.sizeBytes !== undefined && next.sizeBytes !== sizeBytes
+}
+
 /** The disk with this key, or a `not-found` failure that lists the existing disks. */
 export function requireDisk(guest: Guest, settings: GuestSettings, key: string): Result<GuestDisk, Failure> {
   const disk = diskAt(guest.type, settings, key)

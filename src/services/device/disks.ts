@@ -5,6 +5,7 @@ import {
   diskAt,
   disksOf,
   diskWithVolume,
+  hasStalePendingSize,
   proxmoxSize,
   readDisk,
   requireDisk,
@@ -88,6 +89,7 @@ export class DiskService extends Service {
             const {sizeBytes: previousSizeBytes = 0, storage = ''} = disk
             const planned = {action: 'resize', key, facts: {disk}} as const
             if (bytes === disk.sizeBytes) return okAsync(planned)
+            if (disk.pending === 'add') return refusePending(guest, what)
             const size = proxmoxSize(bytes)
             return this.storages
               .requireForEmptyDisk({
@@ -103,11 +105,31 @@ export class DiskService extends Service {
                 facts: {disk: {...disk, sizeBytes: bytes}, previousSizeBytes},
                 commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
                 send: () => this.changes.devices.resize(guest, key, size, settings.digest),
-                finish: ({settings: now}) => okAsync({previousSizeBytes, ...defined({disk: diskAt(type, now, key)})}),
+                finish: (resized) =>
+                  this.updatePendingSize(resized, key).map(({settings: now}) => ({
+                    previousSizeBytes,
+                    ...defined({disk: diskAt(type, now, key)}),
+                  })),
               }))
           })
       }),
     )
+  }
+
+  /**
+   * Copies a disk's size into its pending change, or the restart would bring the old size back into the configuration.
+   * Never fails: the disk has grown, and an error would invite a second resize.
+   */
+  private updatePendingSize(target: DeviceTarget, key: string): ResultAsync<DeviceTarget, never> {
+    const {guest, settings} = target
+    const disk = diskAt(guest.type, settings, key)
+    if (disk?.sizeBytes === undefined || !hasStalePendingSize(disk)) return okAsync(target)
+    const value = (settings.next[key] ?? '').replace(/(?<=(?:^|,)size=)[^,]*/, proxmoxSize(disk.sizeBytes))
+    const what = `update the pending size of ${key} of ${guestLabel(guest)}`
+    return this.changes.devices
+      .change(guest, what, {[key]: value, ...defined({digest: settings.digest})}, {inTask: false})
+      .andThen(() => this.changes.read(guest))
+      .orElse(() => okAsync(target))
   }
 
   /** Copies a disk to another storage, or converts its format. The old volume is kept as `unusedN`, unless `deleteSource` is set. */
@@ -130,6 +152,9 @@ export class DiskService extends Service {
           if (disk.storage === storage && (format === undefined || format === disk.format)) {
             return okAsync({...planned, facts: {disk}})
           }
+
+          // The pending value would attach the old volume again at the next start.
+          if (disk.pending === 'add' || disk.next?.volume === disk.volume) return refusePending(guest, what)
 
           return (type === 'lxc' ? this.guards.stopped(guest, what) : okAsync<void, Failure>(undefined))
             .andThen(() => (deleteSource ? this.guards.notInSnapshots(guest, disk, what) : okAsync(undefined)))
@@ -167,6 +192,14 @@ export class DiskService extends Service {
         })
     })
   }
+}
+
+function refusePending(guest: Guest, what: string): ResultAsync<never, Failure> {
+  const verb = guest.status === 'stopped' ? 'start' : 'reboot'
+  return failAsync('refused', `Cannot ${what}: this disk of ${guestLabel(guest)} has a pending change`, {
+    hint: prose`Apply the change first: ${homelab`proxmox ${topicOf(guest.type)} ${verb} ${guest.vmid}`}`,
+    details: {reason: 'change-pending'},
+  })
 }
 
 function movedFrom(key: string, previous: {readonly previousStorage: string; readonly volume: string}) {

@@ -48,7 +48,7 @@ export class AddressService extends Service {
    * address either
    */
   find(guest: GuestRef, request: AddressRequest = {}): ResultAsync<GuestAddresses, Failure> {
-    return this.guests.config(guest).andThen((config) => {
+    return this.guests.config(guest, {current: true}).andThen((config) => {
       const cards = cardsOf(guest.type, config)
       if (request.net !== undefined && !cards.some(({net}) => net === request.net)) {
         return errAsync(unknownCard(guest, request.net, cards))

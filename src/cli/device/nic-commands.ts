@@ -2,8 +2,9 @@ import {dictionary} from '../../domain/dictionary.js'
 import {asYes} from '../output/human.js'
 import {Args, Flags} from '@oclif/core'
 import {NIC_MODELS} from '../../domain/device/net-spec.js'
-import {guestNoun, type GuestType} from '../../domain/guest.js'
-import {ListCommand, type FlagValues} from '../list-command.js'
+import type {Guest, GuestType} from '../../domain/guest.js'
+import {GuestRowsCommand} from '../guest/rows-command.js'
+import type {FlagValues} from '../list-command.js'
 import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {NicService, type NicChanges} from '../../services/device/nics.js'
 
@@ -162,19 +163,15 @@ const columns: readonly (Column<GuestNic> & {readonly only?: GuestType})[] = [
   {key: 'pending'},
 ]
 
-/** `nic list`: one request. */
-export abstract class GuestNicListCommand extends ListCommand<GuestNic, unknown, {readonly name: string}> {
-  static override args = {name: guestArg}
+/** `nic list`: one request for each guest. */
+export abstract class GuestNicListCommand extends GuestRowsCommand<GuestNic> {
+  protected readonly noun = 'NICs'
 
   protected get columns(): readonly Column<GuestNic>[] {
     return columns.filter(({only}) => only === undefined || only === this.guestType)
   }
 
-  protected get noun(): string {
-    return `NICs of that ${guestNoun(this.guestType)}`
-  }
-
-  protected fetch(_flags: unknown, {name}: {readonly name: string}) {
-    return this.use(NicService).then((nics) => nics.list(this.guestType, name))
+  protected async rowsOf(guest: Guest) {
+    return (await this.use(NicService)).list(guest)
   }
 }

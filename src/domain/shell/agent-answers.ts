@@ -17,7 +17,7 @@ export type AgentQuery = keyof AgentReplies
 /** Commands without parameters. */
 export type AgentCommand = 'fsfreeze-freeze' | 'fsfreeze-status' | 'fsfreeze-thaw' | 'fstrim' | 'ping' | 'shutdown'
 
-interface GuestFileSystem {
+export interface GuestFileSystem {
   /** Name of the device, e.g. `sda1`. */
   readonly name: string
   readonly mountpoint: string

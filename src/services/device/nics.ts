@@ -12,7 +12,7 @@ import {
   withNetOptions,
   type GuestNic,
 } from '../../domain/device/nics.js'
-import {guestLabel, type GuestType} from '../../domain/guest.js'
+import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {DEFAULT_BRIDGE, netValue, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {closest} from '../../domain/text/suggest.js'
@@ -34,8 +34,8 @@ export class NicService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
   private readonly nodes = this.pve.repository(NodeRepository)
 
-  list(type: GuestType, nameOrId: string): ResultAsync<GuestNic[], Failure> {
-    return this.changes.open(type, nameOrId).map(({settings}) => nicsOf(type, settings))
+  list(guest: Guest): ResultAsync<GuestNic[], Failure> {
+    return this.changes.read(guest).map(({settings}) => nicsOf(guest.type, settings))
   }
 
   /**

@@ -105,7 +105,7 @@ export class OpenPortService extends Service {
   private async gaps(guest: Guest): Promise<Result<{readonly gap: FirewallGap; readonly step: Step}[], Failure>> {
     const name = nameOf(guest)
     const command = guest.type === 'lxc' ? 'lxc' : 'vm'
-    const nics = await this.nics.list(guest.type, String(guest.vmid))
+    const nics = await this.nics.list(guest)
     if (nics.isErr()) return err(nics.error)
     const gaps = nics.value
       .filter(({firewall}) => !firewall)

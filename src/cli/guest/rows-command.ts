@@ -1,0 +1,87 @@
+import {Args} from '@oclif/core'
+import type {Result} from 'neverthrow'
+
+import type {Failure} from '../../domain/failure.js'
+import {guestNoun, nameOf, type Guest} from '../../domain/guest.js'
+import {GuestService} from '../../services/lookup/guests.js'
+import {fanOut} from '../../services/operation/fan-out.js'
+import {NodeLimit} from '../../services/operation/node-limit.js'
+import type {Typed} from '../ask-missing.js'
+import {BaseCommand} from '../base-command.js'
+import {listFlags, selectorFlags} from '../flags.js'
+import {globalFlags} from '../global-flags.js'
+import type {FlagValues} from '../list-command.js'
+import type {Column} from '../output/columns.js'
+import {exitCodeOfResults, targetErrors} from '../output/results.js'
+import type {Question} from '../terminal/questions.js'
+import {isSelection} from './action-command.js'
+
+/** The guest of a row. Absent if the command was given one name. */
+interface Owner {
+  readonly vmid?: number
+  readonly guest?: string
+}
+
+const ownerColumns: readonly Column<object>[] = [
+  {key: 'vmid', header: 'VMID', align: 'right', whole: true},
+  {key: 'guest', whole: true},
+]
+
+/** Base of commands that list the parts of one or more guests in one table. A failed guest does not hide the others. */
+export abstract class GuestRowsCommand<Row extends object> extends BaseCommand<Row[]> {
+  static override strict = false
+  static override baseFlags = {...globalFlags, ...listFlags}
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
+  static override flags = selectorFlags
+
+  /** The help lists the JSON fields of this type. */
+  declare readonly resultType: (Owner & Row)[]
+
+  protected override readonly queryKind = 'list'
+
+  /** True if selectors and `--all` leave out stopped guests. */
+  protected readonly skipsStopped: boolean = false
+
+  protected abstract readonly columns: readonly Column<Row>[]
+  /** Plural for the message about an empty list: `NICs`. */
+  protected abstract readonly noun: string
+
+  protected abstract rowsOf(guest: Guest): Promise<Result<readonly Row[], Failure>>
+
+  override async run(): Promise<Row[]> {
+    const {argv, flags} = await this.parse()
+    const names = argv as string[]
+    const finder = await this.use(GuestService)
+    const empty = `no ${this.noun} found`
+    if (names.length === 1 && !isSelection(flags)) {
+      const guest = await this.unwrap(finder.find(this.guestType, names[0]!))
+      const rows = await this.unwrap(this.rowsOf(guest))
+      return this.present<Row[], Row>([...rows], {columns: this.columns, empty})
+    }
+
+    const {all = false, selector: selectors = []} = flags as Partial<FlagValues<typeof selectorFlags>>
+    const selected = await this.unwrap(finder.select(this.guestType, {names, selectors, all, allowEmpty: true}))
+    const skipped = this.skipsStopped && isSelection(flags) ? selected.filter(({status}) => status === 'stopped') : []
+    if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(nameOf).join(', ')}`)
+    const rows = await this.rowsOfSeveral(selected.filter((guest) => !skipped.includes(guest)))
+    return this.present<Row[], Row>(rows, {columns: [...ownerColumns, ...this.columns], empty})
+  }
+
+  protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
+    return argv.length > 0 || isSelection(flags) ? [] : [{key: 'name', ask: `Which ${guestNoun(this.guestType)}?`}]
+  }
+
+  private async rowsOfSeveral(guests: readonly Guest[]): Promise<(Owner & Row)[]> {
+    const limit = new NodeLimit()
+    const read = async (guest: Guest) => {
+      const result = await limit.run(guest.node, () => this.rowsOf(guest))
+      return result.map((rows) => rows.map((row) => ({vmid: guest.vmid, guest: nameOf(guest), ...row})))
+    }
+
+    const parallel = Math.max(1, guests.length)
+    const done = await fanOut(guests, nameOf, read, {parallel, failFast: false, signal: this.signal})
+    this.endWith(exitCodeOfResults(done, guests.length))
+    for (const failed of targetErrors(done)) await this.printError(failed)
+    return done.flatMap((result) => (result.ok ? result.value : []))
+  }
+}

@@ -2,7 +2,8 @@ import {Args, Flags} from '@oclif/core'
 
 import {BaseCommand} from '../base-command.js'
 import {addressColumns} from '../guest/list-command.js'
-import {guestText} from './show-text.js'
+import {terminalWidth} from '../output/wrap.js'
+import {guestText, paintGuest} from './show-text.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import {WebPageService} from '../../services/guest/web-pages.js'
 import {openWebPage, type WebPage} from '../web-page.js'
@@ -33,6 +34,7 @@ export abstract class GuestShowCommand extends BaseCommand {
     const guest = await this.unwrap((await this.use(ShowGuestService)).show(this.guestType, args.name, images))
     const config = Object.keys(guest.config).map((key) => ({key: `config.${key}`, header: key}))
     const columns = [...addressColumns.map((column) => ({...column, default: true})), ...config]
-    return this.present(guest, {columns, text: guestText(guest, this.hints), verbatim: true})
+    const screen = {hints: this.hints, nowMs: this.runtime.now(), width: terminalWidth(this.runtime.stdout)}
+    return this.present(guest, {columns, text: guestText(guest, screen), paint: paintGuest, verbatim: true})
   }
 }

@@ -5,24 +5,29 @@ import {defined} from '../../domain/defined.js'
 import {disksOf, type GuestDisk} from '../../domain/device/disks.js'
 import {nicsOf, type GuestNic} from '../../domain/device/nics.js'
 import type {Failure} from '../../domain/failure.js'
-import {readConfig, type ConfigValues} from '../../domain/guest-config/config.js'
+import {readConfig, readConfigValue, type ConfigValues} from '../../domain/guest-config/config.js'
+import {pendingMark, settingKeys, type GuestSettings} from '../../domain/guest-config/pending.js'
 import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
 import {
   cardsOf,
   chooseAddresses,
   configuredInterfaces,
-  type ConfiguredCard,
   type GuestAddress,
+  type GuestInterface,
 } from '../../domain/guest/address.js'
+import {writableFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
 import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
 import type {Prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {AgentRepository} from '../../repositories/guest/agent.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {BackupInventoryService, skippedBackupsText} from '../backup/find.js'
+import type {PendingValue} from '../guest-config/config.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {within} from '../operation/within.js'
@@ -38,6 +43,10 @@ interface GuestDetails {
   readonly user?: string
   readonly disks?: readonly GuestDisk[]
   readonly nics?: readonly GuestNic[]
+  /** The options that the next start will change. `config` already has their new values. */
+  readonly pending?: readonly PendingValue[]
+  /** Only of running guests. For a container, Proxmox VE reports only the root file system. */
+  readonly fileSystems?: readonly FileSystemUse[]
   /** Oldest first. */
   readonly snapshots?: readonly Snapshot[]
   /** False only if all storages could be read. */
@@ -54,6 +63,8 @@ type Images = Readonly<Record<string, CloudImage>>
 
 /** A silent guest agent or a sleeping NAS must not hold up the rest. */
 const DETAIL_TIMEOUT_MS = 2000
+/** An agent that answers other requests can still hang on a dead mount. */
+const FILE_SYSTEMS_TIMEOUT_MS = 500
 
 /** Shows one guest. It is separate from `GuestService` so that `vm list` does not load the configuration parser. */
 export class ShowGuestService extends Service {
@@ -87,13 +98,16 @@ export class ShowGuestService extends Service {
     config: Readonly<Record<string, unknown>>,
     images?: Images,
   ): Promise<GuestDetails> {
-    const [addresses, settings, snapshotSet, inventory, permissions = {}] = await Promise.all([
-      this.addresses(guest, cardsOf(guest.type, config)),
+    const interfaces = guest.status === 'running' ? ifQuick(this.pve.service(AddressService).ask(guest)) : undefined
+    const [reported, fileSystems, settings, snapshotSet, inventory, permissions = {}] = await Promise.all([
+      interfaces,
+      interfaces && ifQuick(ResultAsync.fromSafePromise(this.fileSystems(guest, interfaces))),
       ifQuick(this.pve.repository(ConfigRepository).settings(guest)),
       ifQuick(this.pve.repository(SnapshotRepository).list(guest)),
       ifQuick(this.pve.service(BackupInventoryService).listWithHidden({}, [guest])),
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
+    const addresses = addressesOf(guest, settings?.now ?? config, reported)
     const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
     const hasBackups = inventory && inventory.backups.length > 0
     // Proxmox VE silently omits the storages that the login may not see.
@@ -106,6 +120,8 @@ export class ShowGuestService extends Service {
       user: user !== undefined && isUserName(user) ? user : undefined,
       disks: settings && disksOf(guest.type, settings),
       nics: settings && nicsOf(guest.type, settings),
+      pending: settings && pendingValues(guest.type, settings),
+      fileSystems,
       snapshots: snapshotSet?.snapshots,
       hasBackups: hasBackups || isComplete ? hasBackups : undefined,
       backupsSkipped: skipped && skippedBackupsText(skipped),
@@ -113,12 +129,44 @@ export class ShowGuestService extends Service {
     })
   }
 
-  /** The addresses that the guest reports, or else its static ones. */
-  private async addresses(guest: Guest, cards: readonly ConfiguredCard[]): Promise<GuestAddress[]> {
-    const reported = guest.status === 'running' ? await ifQuick(this.pve.service(AddressService).ask(guest)) : undefined
-    if (reported === undefined) return chooseAddresses(configuredInterfaces(cards), cards, 'config', {})
-    return chooseAddresses(reported, cards, guest.type === 'qemu' ? 'agent' : 'interfaces', {})
+  private async fileSystems(
+    guest: Guest,
+    interfaces: Promise<GuestInterface[] | undefined>,
+  ): Promise<FileSystemUse[] | undefined> {
+    if (guest.type === 'lxc') {
+      const {diskBytes: totalBytes, diskUsedBytes: usedBytes} = guest
+      if (!usedBytes || !totalBytes) return undefined
+      return [{mountpoint: '/', usedBytes, totalBytes, usedShare: Math.min(1, usedBytes / totalBytes)}]
+    }
+
+    // The agent handles one request at a time, and both need the same privilege. So ask only after its first answer.
+    if (guest.lock === 'backup' || (await interfaces) === undefined) return undefined
+    const answer = this.pve.repository(AgentRepository).query(guest, 'get-fsinfo')
+    return within(answer, FILE_SYSTEMS_TIMEOUT_MS).map(writableFileSystems).unwrapOr(undefined)
   }
+}
+
+/** The addresses that the guest reports, or else its static ones. */
+function addressesOf(
+  {type}: Guest,
+  config: Readonly<Record<string, unknown>>,
+  reported: readonly GuestInterface[] | undefined,
+): GuestAddress[] {
+  const cards = cardsOf(type, config)
+  if (reported === undefined) return chooseAddresses(configuredInterfaces(cards), cards, 'config', {})
+  return chooseAddresses(reported, cards, type === 'qemu' ? 'agent' : 'interfaces', {})
+}
+
+function pendingValues(type: GuestType, settings: GuestSettings): PendingValue[] {
+  const keys = settingKeys(settings).filter((key) => pendingMark(settings, key) !== undefined)
+  return keys.sort(naturalOrder).map((key) =>
+    defined({
+      key,
+      value: readConfigValue(type, key, settings.now[key]),
+      pending: readConfigValue(type, key, settings.next[key]),
+      deleted: settings.next[key] === undefined,
+    }),
+  )
 }
 
 function ifQuick<T>(request: ResultAsync<T, Failure>): Promise<T | undefined> {

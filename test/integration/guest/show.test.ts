@@ -37,6 +37,48 @@ describe('vm show and lxc show', () => {
       .and.not.include('Last backup')
   })
 
+  it('show lists the attached hardware, and pending changes separately', async () => {
+    const guests = cluster.simulator.world.store.of('guests')
+    const config = {...guests.get(100)!.config, usb0: 'host=1a86:7523'}
+    const scsi0 = `${guests.get(100)!.config['scsi0']},ssd=1`
+    guests.update(100, {config, pending: {scsi0, usb0: null, usb1: 'host=1-2', memory: 4096, cipassword: 'secret'}})
+    const {stdout} = await run('vm show db')
+    expect(stdout)
+      .to.match(/^Devices +usb0: host=1a86:7523\n\n/m)
+      .and.not.include('secret')
+    expect(stdout).to.match(/memory: 8192 -> 4096 MiB\n +scsi0: set ssd=1\n +usb0: remove\n +usb1: set host=1-2\n$/)
+  })
+
+  it('show fits long values into the terminal', async () => {
+    const guests = cluster.simulator.world.store.of('guests')
+    const ide2 = `local:iso/${'long-'.repeat(20)}name.iso,media=cdrom`
+    const net1 = 'virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=20,firewall=1,link_down=1'
+    guests.update(100, {config: {...guests.get(100)!.config, ide2, net1}})
+    const {stdout} = await cluster.run(['proxmox', 'vm', 'show', 'db'], {terminalWidth: 80})
+    expect(stdout).to.include('name.iso').and.include('disconnected').and.not.match(/.{81}/)
+  })
+
+  it('show leaves out the disk usage if the agent hangs on it', async () => {
+    expect((await run('vm show db')).stdout).to.match(/^Disk usage .* of 64 GiB \(\d+%\) on \/$/m)
+    const never = {holdRequest: () => new Promise<void>(() => {})}
+    cluster.intercept = ({path}) => (path.endsWith('get-fsinfo') ? never : undefined)
+    const outcome = await run('vm show db')
+    expect(outcome).to.include({exitCode: 0, stderr: ''})
+    expect(outcome.stdout).to.include('10.0.0.101').and.not.include('Disk usage')
+  })
+
+  it('show sends no second request to an agent that it may not ask', async () => {
+    let requests = 0
+    cluster.intercept = ({path}) => {
+      if (!path.includes('/agent/')) return undefined
+      requests++
+      return {answer: {status: 403, reason: 'Permission check failed (/vms/100, VM.GuestAgent.Audit)', body: ''}}
+    }
+
+    expect(await run('vm show db')).to.include({exitCode: 0, stderr: ''})
+    expect(requests).to.equal(1)
+  })
+
   it('show leaves out details that the server never sends', async () => {
     const never = {holdRequest: () => new Promise<void>(() => {})}
     cluster.intercept = ({path}) => (/(interfaces|snapshot|content)$/.test(path) ? never : undefined)

@@ -35,10 +35,17 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       break
     }
 
-    // the guest agent checks for this fault itself
+    case 'guest-disk-full': {
+      const {behaviour} = guestOf(world, fault.vmid)
+      world.store.of('guests').update(fault.vmid, {behaviour: {...behaviour, isDiskFull: true}})
+      break
+    }
+
+    // the guest agent checks for these faults itself
+    case 'agent-hang':
     case 'agent-refusal': {
       if (guestOf(world, fault.vmid).type !== 'qemu') throw new FaultError('refused', 'only VMs have a guest agent')
-      if (!AGENT_COMMANDS.includes(fault.command))
+      if (fault.kind === 'agent-refusal' && !AGENT_COMMANDS.includes(fault.command))
         throw new FaultError('usage', `the agent's commands are ${[...AGENT_COMMANDS].sort().join(', ')}`)
       break
     }
@@ -141,6 +148,13 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
   const {world} = ground
   const nodes = world.store.of('nodes')
   switch (fault.kind) {
+    case 'guest-disk-full': {
+      const guest = world.store.of('guests').get(fault.vmid)
+      if (guest) world.store.of('guests').update(fault.vmid, {behaviour: {...guest.behaviour, isDiskFull: false}})
+      break
+    }
+
+    case 'agent-hang':
     case 'agent-refusal':
     case 'cloud-init-hang':
     case 'install-fail':

@@ -68,6 +68,8 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'worker-fail': {takes: [...TASK, 'text']},
   lock: {needs: ['vmid'], takes: ['lock']},
   'agent-refusal': {needs: ['vmid', 'command'], takes: ['text']},
+  'agent-hang': {needs: ['vmid']},
+  'guest-disk-full': {needs: ['vmid']},
   'bad-update': {needs: ['vmid']},
   'foreign-snapshot': {needs: ['vmid']},
   'leftover-snapshot': {needs: ['vmid']},

@@ -58,6 +58,10 @@ export type ClusterFault =
   | {readonly kind: 'lock'; readonly vmid: number; readonly lock?: string}
   /** The guest agent refuses a command (`exec`, `fsfreeze-freeze`, …): as disabled by its configuration, or with the given text. */
   | {readonly kind: 'agent-refusal'; readonly vmid: number; readonly command: string; readonly text?: string}
+  /** The guest agent does not answer, so each request waits for the ping's timeout. */
+  | {readonly kind: 'agent-hang'; readonly vmid: number}
+  /** The writable file system on the guest's first disk is full. */
+  | {readonly kind: 'guest-disk-full'; readonly vmid: number}
   /** The next package update breaks a guest, until it is rolled back or restored. */
   | {readonly kind: 'bad-update'; readonly vmid: number}
   /** Another tool has taken the newest snapshot of the guest's ZFS volumes, which blocks rollbacks. */

@@ -229,6 +229,9 @@ export interface GuestBehaviour {
   readonly shutdownSeconds?: number
   /** Replies of the guest agent by command; absent if the fixture gives the guest no agent. */
   readonly agent?: {readonly [command: string]: Json}
+  readonly isDiskFull?: boolean
+  /** True if the agent reports the file systems of Home Assistant OS. */
+  readonly readOnlyRoot?: boolean
   readonly system?: SystemState
 }
 

@@ -81,7 +81,7 @@ export function guestUsage(guest: GuestRecord, nowMs: number, limits?: GuestLimi
   return {
     cpu: guest.type === 'qemu' ? 0.02 : 0.001,
     mem: Math.floor(maxmem * (guest.type === 'qemu' ? 0.4 : 0.1)),
-    disk: guest.type === 'lxc' ? Math.floor(maxdisk * 0.1) : 0,
+    disk: guest.type === 'lxc' ? Math.floor(maxdisk * (guest.behaviour?.isDiskFull ? 1 : 0.1)) : 0,
     uptime,
     netin: uptime * 64,
     netout: uptime * 16,

@@ -32,7 +32,10 @@ async function requireAgent(world: World, node: string, vmid: number): Promise<{
   const {agent, cloudInit, isBootStuck, paused} = guest.run
   const bootSeconds = typeof cloudInit?.agentSeconds === 'number' ? cloudInit.agentSeconds : BOOT_SECONDS
   const isBooting = agent?.bootedAt !== undefined && world.secondsLeft(agent.bootedAt, bootSeconds) > 0
-  const answers = paused || agent?.stuck || isBooting || isBootStuck ? undefined : agentAnswers(guest)
+  const isHung = [...world.store.of('faults').values()].some(
+    ({spec}) => spec.kind === 'agent-hang' && spec.vmid === vmid,
+  )
+  const answers = paused || isHung || agent?.stuck || isBooting || isBootStuck ? undefined : agentAnswers(guest)
   if (!answers) {
     await world.clock.sleep(PING_SECONDS, {wait: 'patience'})
     die('QEMU guest agent is not running')

@@ -26,7 +26,7 @@ export function defaultAnswer(world: World, guest: GuestRecord, command: string)
       return {paths: [{path: '/', trimmed: 0, minimum: 0}]}
 
     case 'get-fsinfo':
-      return disksOf(guest).map((name, index) => fileSystem(guest, name, index))
+      return fileSystems(guest)
 
     case 'get-host-name':
       return {'host-name': hostName(guest)}
@@ -95,14 +95,28 @@ function disksOf({config}: GuestRecord): readonly string[] {
     .map(([key]) => key)
 }
 
-function fileSystem(guest: GuestRecord, key: string, index: number): Json {
+function fileSystems(guest: GuestRecord): Json {
+  const all = disksOf(guest).map((name, index) => fileSystem(guest, name, index))
+  if (!guest.behaviour?.readOnlyRoot) return all
+  const [first, ...others] = all
+  const full = {'total-bytes': 2 ** 28, 'used-bytes': 2 ** 28}
+  return [
+    {...first, ...full, name: 'sda3', type: 'erofs'},
+    {...first, ...full, name: 'zram2', mountpoint: '/tmp', disk: []},
+    {...first, name: 'sda8', mountpoint: '/var/lib/docker'},
+    {...first, name: 'sda8', mountpoint: '/mnt/data'},
+    ...others,
+  ]
+}
+
+function fileSystem(guest: GuestRecord, key: string, index: number): Record<string, Json> {
   const bytes = guestLimits(guest).maxdisk
   return {
     name: `sd${String.fromCodePoint(97 + index)}1`,
     mountpoint: index === 0 ? '/' : `/mnt/${key}`,
     type: 'ext4',
     'total-bytes': bytes,
-    'used-bytes': Math.floor(bytes * 0.1),
+    'used-bytes': index === 0 && guest.behaviour?.isDiskFull ? bytes : Math.floor(bytes * 0.1),
     disk: [
       {
         'bus-type': key.replace(/\d+$/, ''),

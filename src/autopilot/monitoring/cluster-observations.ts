@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {NEW_LOGIN} from '../../domain/doctor/finding.js'
-import {fullStorages} from '../../domain/doctor/storage-rules.js'
+import {ALMOST_FULL, fullStorages} from '../../domain/doctor/storage-rules.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -142,13 +142,12 @@ const storageKey = ({node, shared, storage}: NodeStorage): string => (shared ? s
  * A node triggers an alert above this fraction of used memory, because its kernel kills guests when memory runs out.
  */
 export const MAX_MEMORY = 0.97
-const MAX_DISK = 0.9
 
 function shortage(node: ClusterNode): string | undefined {
   const {diskBytes = 0, diskUsedBytes = 0, memoryBytes = 0, memoryUsedBytes = 0} = node
   const parts = [
     {name: 'memory', share: memoryUsedBytes / memoryBytes, limit: MAX_MEMORY},
-    {name: 'root disk', share: diskUsedBytes / diskBytes, limit: MAX_DISK},
+    {name: 'root disk', share: diskUsedBytes / diskBytes, limit: ALMOST_FULL},
   ]
   const short = parts.filter(({limit, share}) => share >= limit)
   return short.length === 0

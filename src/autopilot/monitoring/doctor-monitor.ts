@@ -31,8 +31,11 @@ const FULL_STEPS = 12
  */
 const COSTLY: ReadonlySet<CheckName> = new Set(['disks', 'snapshots'])
 const COSTLY_STEPS = 4
-/** `auditIfDue` covers backups and their jobs. `updates` finds only a missing subscription, which is normal at home. */
-const SKIPPED: ReadonlySet<CheckName> = new Set(['backups', 'jobs', 'updates'])
+/**
+ * `auditIfDue` covers backups and their jobs, and `reviewGuestDisks` the file systems. `updates` finds only a missing
+ * subscription, which is normal at home.
+ */
+const SKIPPED: ReadonlySet<CheckName> = new Set(['backups', 'filesystems', 'jobs', 'updates'])
 const CHECKS = CHECK_NAMES.filter((check) => !SKIPPED.has(check))
 /** The checks whose errors are outages or put data at risk now. Other errors, such as a stale lock, can wait a day. */
 const CRITICAL: ReadonlySet<string> = new Set<CheckName>(['connection', 'ha', 'pools', 'smart'])

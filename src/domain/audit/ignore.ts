@@ -2,12 +2,15 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {findGuestsByName} from '../guest.js'
 import {closest} from '../text/suggest.js'
-import {AUDIT_CODES, type AuditCode} from './codes.js'
+import {AUDIT_CODES} from './codes.js'
 import type {Fault} from './finding.js'
+
+/** `doctor` and the autopilot report full disks in guests. The reason of such a rule is the mount point. */
+const CODES = [...AUDIT_CODES, 'guest-disk-full'] as const
 
 /** Declares a finding as intended. */
 export interface IgnoreRule {
-  readonly code: AuditCode
+  readonly code: (typeof CODES)[number]
   /** A name or VMID. Absent for all guests. */
   readonly guest?: string | undefined
   /** The exact reason of the fault. Absent for any reason. */
@@ -17,11 +20,11 @@ export interface IgnoreRule {
 /** Parses `CODE`, `CODE:GUEST` or `CODE:[GUEST]:REASON`. Fails with `usage` for an unknown code or an empty part. */
 export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
   const [word = '', guest, ...rest] = text.split(':')
-  const code = AUDIT_CODES.find((known) => known === word)
+  const code = CODES.find((known) => known === word)
   const details = {field: 'ignore', value: text}
   if (code === undefined) {
-    const similar = closest(word, AUDIT_CODES)
-    const hint = similar === undefined ? `The codes are: ${AUDIT_CODES.join(', ')}` : `Did you mean ${similar}?`
+    const similar = closest(word, CODES)
+    const hint = similar === undefined ? `The codes are: ${CODES.join(', ')}` : `Did you mean ${similar}?`
     return fail('usage', `cannot ignore "${text}": "${word}" is not the code of a finding`, {hint, details})
   }
 

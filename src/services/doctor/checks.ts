@@ -38,6 +38,7 @@ import {HaStrandingService} from '../placement/ha-stranding.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
 import {leftoverDisks} from './disks.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
+import {guestFileSystems} from './file-systems.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
 import {isEnterprise} from '../../domain/node/package-sources.js'
@@ -68,6 +69,8 @@ export const CHECKS = {
     ),
 
   storages: storageHealth,
+
+  filesystems: guestFileSystems,
 
   ha: (facts) =>
     ResultAsync.combine([
@@ -200,7 +203,7 @@ export const CHECKS = {
 export type CheckName = keyof typeof CHECKS
 
 /** Checks that read only data of the whole cluster, or report missing nodes themselves. */
-const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'ha', 'permissions', 'quorum'])
+const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'filesystems', 'ha', 'permissions', 'quorum'])
 const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'jobs', 'locks', 'replications', 'snapshots'])
 
 /**

@@ -142,11 +142,12 @@ describe('doctor', () => {
       'problem services: pve3',
       'problem certificates: pve2',
       'warning updates: pve1, pve2, pve3',
+      'notice filesystems: filesystems',
       'notice disks: nas:999/vm-999-disk-0.qcow2',
       'notice disks: scratch',
       'notice snapshots: git',
     ])
-    expect(summary).to.deep.include({problems: 4, warnings: 1, notices: 3})
+    expect(summary).to.deep.include({problems: 4, warnings: 1, notices: 4})
     expect(exitCode).to.equal(10)
 
     for (const argv of findings.flatMap(({fix = ''}) => commandsOf(String(fix)))) {
@@ -163,7 +164,11 @@ describe('doctor', () => {
     await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})
     await cluster.simulator.faults.add({kind: 'lock', vmid: 100})
     const {findings} = await examine(['--skip', 'backups,clocks,updates'])
-    expect(seen(findings)).to.deep.equal(['problem connection: pve2', 'problem locks: db'])
+    expect(seen(findings)).to.deep.equal([
+      'problem connection: pve2',
+      'problem locks: db',
+      'notice filesystems: filesystems',
+    ])
     expect(findings[1]?.fix).to.equal("ssh -t root@127.0.0.1 'qm unlock 100'")
   })
 

@@ -1,0 +1,86 @@
+import type {IgnoreRule} from '../audit/ignore.js'
+import {findGuestsByName, guestArgumentFor, nameOf, topicOf, type Guest} from '../guest.js'
+import type {FileSystemUse} from '../guest/file-systems.js'
+import {homelab, type Prose} from '../text/advice.js'
+import {counted, oneLine, shortList} from '../text/lines.js'
+import {formatSize} from '../text/size.js'
+import type {Diagnosis} from './finding.js'
+import {ALMOST_FULL} from './storage-rules.js'
+
+/** The suggested growth, as a share of the file system. A full one is then 80% full. */
+const GROWTH = 0.25
+const MAX_NAMES = 5
+
+export interface GuestFileSystems {
+  readonly guest: Guest
+  /** Empty if the guest could not be read. */
+  readonly fileSystems: readonly FileSystemUse[]
+  /** The disk that holds them, such as `scsi0`. Absent if that is unknown. */
+  readonly disk?: string | undefined
+}
+
+interface FullFileSystem extends Diagnosis {
+  /** The mount point. */
+  readonly part: string
+  readonly evidence: string
+  readonly fix: Prose
+}
+
+/** The root file system of a container, from the list of resources. None for a VM, or if its node reports no use. */
+export function listedFileSystems({diskBytes, diskUsedBytes, type}: Guest): FileSystemUse[] {
+  if (type !== 'lxc' || !diskBytes || !diskUsedBytes) return []
+  return [{mountpoint: '/', usedBytes: diskUsedBytes, totalBytes: diskBytes, usedShare: diskUsedBytes / diskBytes}]
+}
+
+/** Applies the threshold of the nodes' disks. */
+export function isAlmostFull({usedShare}: FileSystemUse): boolean {
+  return usedShare >= ALMOST_FULL
+}
+
+/** True if `audit.ignore` declares it intended that a file system is full. */
+export function mayBeFull(guest: Guest, mountpoint: string, ignore: readonly IgnoreRule[]): boolean {
+  return ignore
+    .filter(({code, reason = mountpoint}) => code === 'guest-disk-full' && reason === mountpoint)
+    .some((rule) => rule.guest === undefined || findGuestsByName([guest], rule.guest).length > 0)
+}
+
+/** Returns a warning for each file system of a guest that is almost full. */
+export function fullFileSystems(
+  {disk, fileSystems, guest}: GuestFileSystems,
+  guests: readonly Guest[],
+  ignore: readonly IgnoreRule[],
+): FullFileSystem[] {
+  const full = fileSystems.filter((use) => isAlmostFull(use) && !mayBeFull(guest, use.mountpoint, ignore))
+  return full.map(({mountpoint, totalBytes, usedBytes, usedShare}) => {
+    const subject = guestArgumentFor(guest, guests)
+    const free = `${formatSize(Math.max(0, totalBytes - usedBytes))} of ${formatSize(totalBytes)} free`
+    const growth = `+${Math.ceil((totalBytes * GROWTH) / 2 ** 30)}GiB`
+    return {
+      code: 'guest-disk-full',
+      severity: 'warning',
+      subject,
+      part: mountpoint,
+      message: `file system ${oneLine(mountpoint)} is ${Math.floor(usedShare * 100)}% full`,
+      evidence: guest.type === 'lxc' ? free : `${free}. Resize its disk, then the partition and file system in the VM`,
+      // A disk cannot shrink again, so never guess which one to grow.
+      fix:
+        disk === undefined
+          ? homelab`proxmox vm disk list ${subject}`
+          : homelab`proxmox ${topicOf(guest.type)} disk resize ${subject} ${disk} ${growth}`,
+    }
+  })
+}
+
+/** Counts the guests that could not be read. Many VMs have no agent, so this does not count as a failed check. */
+export function unreadGuests(guests: readonly Guest[]): Diagnosis[] {
+  if (guests.length === 0) return []
+  return [
+    {
+      code: 'not-checked',
+      severity: 'notice',
+      subject: 'filesystems',
+      message: `${counted(guests.length, 'running guest')} could not be read`,
+      evidence: `${shortList(guests.map(nameOf), MAX_NAMES)}: no guest agent, no answer in time, no permission, or a backup is running`,
+    },
+  ]
+}

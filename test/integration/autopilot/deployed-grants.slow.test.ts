@@ -158,6 +158,12 @@ describe('the API privileges of a deployed autopilot', () => {
     })
   }
 
+  it('a monitored VM gets the optional privilege to read its file systems', async () => {
+    await start({services: [{name: 'db', type: 'vm', backup: false}]})
+    await ends(lab.deploy())
+    expect(lab.privilegesOn('/vms/100')).to.deep.equal(['Sys.Audit', 'VM.Audit', 'VM.GuestAgent.Audit'])
+  })
+
   it('a fresh deployment sends no alert about its own token', async () => {
     await start(BACKUPS)
     await ends(lab.deploy())

@@ -41,6 +41,7 @@ interface ClusterFacts {
 export type Purpose =
   | 'backups'
   | 'copies'
+  | 'finding full disks'
   | 'finding guests without backups'
   | 'monitoring'
   | 'restore tests'
@@ -204,6 +205,8 @@ function serviceUses(
   const isContainer = type === 'lxc'
   const agent = isContainer ? [] : release >= 9 ? ['VM.GuestAgent.Unrestricted'] : ['VM.Monitor']
   const uses: Use[] = [{purpose: 'monitoring', grants: [[own, 'VM.Audit']]}]
+  // Earlier releases have only VM.Monitor, which would also let the token run programs in the VM.
+  if (!isContainer && release >= 9) uses.push({purpose: 'finding full disks', grants: [[own, 'VM.GuestAgent.Audit']]})
   if (deployAllows(settings, 'start_stop', service))
     uses.push({purpose: 'start and stop', grants: [[own, 'VM.PowerMgmt']]})
   // Updates with a snapshot need power privileges, because a rollback stops and starts the guest.

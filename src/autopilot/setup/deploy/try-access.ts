@@ -179,7 +179,8 @@ function checkPrivileges(pve: Pve, needs: AccessNeeds, login: string): ResultAsy
  * permissions set on a guest, pool or storage replace the inherited ones.
  */
 function unmetNeeds(pve: Pve, needs: AccessNeeds): ResultAsync<PrivilegeNeed[], Failure> {
-  const certain = needs.privileges.filter(({isAssumed}) => !isAssumed)
+  // The check for full disks is optional: it skips the VMs that it may not read.
+  const certain = needs.privileges.filter(({isAssumed, purpose}) => !isAssumed && purpose !== 'finding full disks')
   const missingOn = (path: string): ResultAsync<PrivilegeNeed[], Failure> =>
     pve
       .repository(AccessRepository)

@@ -26,6 +26,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'export-failed': () => 'cluster configuration is not exported',
   'files-corrupted': () => 'files may be corrupted',
   'files-lost': () => 'files deleted or overwritten',
+  'guest-disk-full': () => 'disk almost full',
   'guest-replaced': () => 'guest was replaced',
   'history-deleted': (noun) => `${plural(noun)} were deleted`,
   'installation-cloned': () => 'another machine writes to your backups',
@@ -110,6 +111,7 @@ function possibleOutages(
   finding: StoredFinding,
 ): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
   const {audit, destination, code} = finding
+  if (code === 'guest-disk-full') return {}
   if (code === 'export-failed') return {outage: monitored('api').name, needsNightlyRun: true}
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
   const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
@@ -119,6 +121,7 @@ function possibleOutages(
 function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
   if (audit?.code === 'no-job') return 'backup_notice'
   if ((audit?.code ?? code) === 'backup-too-old') return 'backup_stale'
+  if (code === 'guest-disk-full') return 'disk_space_warning'
   if (code === 'prune-failed') return 'copies_kept'
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'
 }
@@ -133,7 +136,8 @@ function severityOf({audit, destination, isCritical, code, severity}: StoredFind
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
-export function nameOf({audit, destination, service}: StoredFinding): string {
+export function nameOf({audit, destination, guestDisk, service}: StoredFinding): string {
+  if (guestDisk !== undefined) return guestDisk.service ?? guestDisk.name
   if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
   return [service, destination].filter(Boolean).join('@') || PRIMARY
 }

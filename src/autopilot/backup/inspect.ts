@@ -33,6 +33,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'audit',
       'data-uncovered',
       'dump-not-loadable',
+      'guest-disk-full',
       'installation-cloned',
       'low-space',
       'not-immutable',

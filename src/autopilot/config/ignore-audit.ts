@@ -37,6 +37,11 @@ export async function planAuditIgnore(
 
   const faults = finding.audit?.faults ?? []
   const entries = faults.map((fault) => ignoreRuleText(ruleFor(fault, fault.vmid?.toString())))
+  if (finding.guestDisk !== undefined) {
+    const {mountpoint, vmid} = finding.guestDisk
+    entries.push(ignoreRuleText({code: 'guest-disk-full', guest: String(vmid), reason: mountpoint}))
+  }
+
   const byHand = `Add ${inline(entries)} to audit.ignore of your context`
   // The next deployment would overwrite a change to the container's copy.
   if (await isDeployed(autopilot))

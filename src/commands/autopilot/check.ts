@@ -1,5 +1,6 @@
 import {Args} from '@oclif/core'
 
+import {reviewGuestDisks} from '../../autopilot/backup/guest-disks.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {haErrors} from '../../autopilot/monitoring/ha.js'
 import {healthRows, type HealthRow, resultsAbout} from '../../autopilot/monitoring/health-rows.js'
@@ -15,7 +16,7 @@ const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unre
 export default class AutopilotCheck extends AutopilotCommand {
   static override summary = 'Run the health checks of services.'
   static override description = [
-    'A failed health check is retried before the service is marked as down. Exits with code 10 if a service is not healthy. Without arguments, it also checks nodes, storages, quorum and HA resources.',
+    'A failed health check is retried before the service is marked as down. Exits with code 10 if a service is not healthy. Without arguments, it also checks nodes, storages, quorum and HA resources, and warns about full disks in guests.',
     'The autopilot sends an alert when a service goes down and another when the service recovers. Services that fail only because a dependency is down do not send their own alerts.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']
@@ -36,8 +37,10 @@ export default class AutopilotCheck extends AutopilotCommand {
     const checked = await autopilot.part(Monitor).check(withDependencies(chosen, services), this.signal, {withCluster})
     const isReachable = checked.some(({kind, state}) => kind === 'api' && state === 'up')
     const ha = withCluster && isReachable ? await haErrors(autopilot) : []
+    const fullDisks = withCluster && isReachable ? await reviewGuestDisks(autopilot, this.signal, {isAsked: true}) : []
     this.progress.stop()
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
+    for (const {advice, message} of fullDisks) await this.warning(prose`${message}. ${advice}`)
     if (argv.length === 0) await this.warnAboutUnlistedGuests(autopilot)
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())

@@ -18,7 +18,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Declare the cause of a finding intended, in the config file.'
   static override description = [
     'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups, and problems end with the next backup.',
-    'A finding of the backup audit goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
+    'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`. A deployed autopilot only prints the entry for you to add.',
   ].join('\n\n')
   static override examples = [
@@ -121,5 +121,5 @@ export default class AutopilotIgnore extends AutopilotCommand {
 }
 
 function auditFinding({catalog}: Autopilot, id: string): StoredFinding | undefined {
-  return catalog.findings().find((finding) => finding.id === id && finding.audit !== undefined)
+  return catalog.findings().find((finding) => finding.id === id && (finding.audit ?? finding.guestDisk) !== undefined)
 }

@@ -110,7 +110,8 @@ function isLeftOut({settings}: Autopilot, guest: Guest): boolean {
   return isListed || settings.guests !== undefined
 }
 
-function isGuest(service: Pick<ServiceSettings, 'name' | 'type' | 'vmid'>, guest: Guest): boolean {
+/** True if a service of the config file stands for this guest. */
+export function isGuest(service: Pick<ServiceSettings, 'name' | 'type' | 'vmid'>, guest: Guest): boolean {
   if (service.type !== 'vm' && service.type !== 'lxc') return false
   const [type, selector] = guestSelector(service)
   return type === guest.type && (selector === `vmid=${guest.vmid}` || selector === guest.name)

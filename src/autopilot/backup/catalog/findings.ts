@@ -90,8 +90,9 @@ export function isDataLoss({kind}: {readonly kind: FindingCode}): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
 }
 
-/** True for a finding of the audit that can be intended. A failing job, or a service without backups, cannot. */
-export function isIgnorableAudit({audit}: StoredFinding): boolean {
+/** True if `audit.ignore` can end a finding. A failing job, or a service without backups, cannot be intended. */
+export function isIgnorableAudit({audit, guestDisk}: StoredFinding): boolean {
+  if (guestDisk !== undefined) return true
   return audit !== undefined && audit.job === undefined && !audit.faults.some(({stopsBackups}) => stopsBackups)
 }
 

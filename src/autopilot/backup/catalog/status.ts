@@ -141,7 +141,7 @@ export function serviceStatus(
     const targets = service.backup ? copyTargets(settings, [service]) : []
     const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
     const copies = copied.map(({status, target}) => copyStatus(state, target, status))
-    const findings = service.backup ? findingsAbout(allFindings, service, targets) : []
+    const findings = findingsAbout(allFindings, service, targets)
     const audited = auditedGuest(view, service)
     const isOwn = !service.backup || makesBackups(view, service)
     const backup = isOwn ? backupState(service, stored) : auditedState(audited, stored, findings)
@@ -274,11 +274,13 @@ export function openFindingsOf({catalog, settings}: CatalogView, service: Servic
   return findingsAbout(catalog.openFindings(), service, copies)
 }
 
-/** Returns the audit's findings that concern no service: those about a job, or about guests outside the config file. */
+/** Returns the findings that concern no service: those about a job, or about guests outside the config file. */
 export function clusterFindings({catalog}: CatalogView): FindingStatus[] {
   return catalog
     .openFindings(ALL_SERVICES)
-    .filter(({audit}) => audit?.faults.every(({service}) => service === undefined))
+    .filter(({audit, guestDisk}) =>
+      guestDisk ? guestDisk.service === undefined : audit?.faults.every(({service}) => service === undefined),
+    )
     .map((finding) => findingStatus(finding))
 }
 
@@ -422,6 +424,8 @@ function findingsAbout(
   copies: readonly BackupTarget[],
 ): StoredFinding[] {
   return findings.flatMap((finding): StoredFinding[] => {
+    if (finding.guestDisk !== undefined) return finding.guestDisk.service === service.name ? [finding] : []
+    if (!service.backup) return []
     if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
     // A failed job is only a warning for a guest that has been backed up since.
     const faults = finding.audit.faults.filter((fault) => fault.service === service.name)

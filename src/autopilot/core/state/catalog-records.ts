@@ -185,6 +185,8 @@ export const FINDING_CODES = [
   // Problems and warnings of the backup audit.
   'audit',
   'taken-over',
+  // Found inside a running guest.
+  'guest-disk-full',
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 
@@ -207,6 +209,13 @@ export interface FindingDraft extends Finding<FindingCode> {
   readonly loss?: {readonly files: number; readonly how: 'deleted or overwritten' | 'lost' | 'overwritten'}
   /** Set for the code `audit`. */
   readonly audit?: AuditDetails
+  /** Set for the code `guest-disk-full`. A guest outside the config file has no `service`. */
+  readonly guestDisk?: {
+    readonly vmid: number
+    readonly name: string
+    readonly mountpoint: string
+    readonly service?: string
+  }
 }
 
 /** An entry for one of a service's lists in the config file, which `autopilot ignore` writes. */

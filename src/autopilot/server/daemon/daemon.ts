@@ -7,6 +7,7 @@ import {isChecked} from '../../core/settings/health-check.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {auditIfDue} from '../../backup/audit/run.js'
 import {allCopyTargets} from '../../backup/copy.js'
+import {reviewGuestDisks} from '../../backup/guest-disks.js'
 import {refreshTargets} from '../../backup/verify.js'
 import {primaryTargets} from '../../core/settings/target.js'
 import type {RestoreJob} from '../../backup/restore.js'
@@ -161,6 +162,7 @@ export class Daemon {
     return this.every(examination.stepMs, signal, async () => {
       await examination.runDue()
       await this.outbox.deliver()
+      await reviewGuestDisks(this.autopilot, signal)
     })
   }
 

@@ -151,10 +151,11 @@ function findingLines(
   services: readonly ServiceStatus[],
   isSelected: typeof countsAsProblem,
 ): string[] {
-  const audited = catalog.openFindings().filter((finding) => finding.code === 'audit' && isSelected(finding))
+  const namesGuests = (code: string) => code === 'audit' || code === 'guest-disk-full'
+  const audited = catalog.openFindings().filter((finding) => namesGuests(finding.code) && isSelected(finding))
   const ofServices = services.flatMap(({findings = [], name}) =>
     findings
-      .filter((finding) => finding.kind !== 'audit' && isSelected(finding))
+      .filter((finding) => !namesGuests(finding.kind) && isSelected(finding))
       .map(({message}) => `${name}: ${message}`),
   )
   return [...audited.map(({message}) => message), ...ofServices].map(firstLine)

@@ -54,6 +54,21 @@ describe('the way back to ok: Proxmox guests', () => {
     nextRun: night,
   })
 
+  backToOk('guest-disk-full', 'the disk is grown', () => site, {
+    async cause() {
+      await site.cluster.simulator.faults.add({kind: 'guest-disk-full', vmid: 200})
+      await night()
+      await site.homelab('autopilot', 'check')
+      await night()
+    },
+    async follow(advice) {
+      await advice.run('proxmox lxc disk resize', '--yes')
+      await site.cluster.simulator.faults.clear()
+      await site.nextDay()
+    },
+    nextRun: () => site.homelab('autopilot', 'check'),
+  })
+
   backToOk('guest-replaced', 'the new guest is acknowledged', () => site, {
     async cause() {
       await night()

@@ -95,8 +95,8 @@ export function alertsOf(autopilot: Autopilot, findings: readonly OpenFinding[])
 
 const keyOf = ({id}: Pick<StoredFinding, 'id'>): string => FINDING_KEY + id
 
-function isAboutCluster({audit, service}: StoredFinding): boolean {
-  return service === CLUSTER_EXPORT || (service === ALL_SERVICES && audit !== undefined)
+function isAboutCluster({audit, guestDisk, service}: StoredFinding): boolean {
+  return service === CLUSTER_EXPORT || (service === ALL_SERVICES && (audit ?? guestDisk) !== undefined)
 }
 
 /** Returns the service in a name such as `photos@usb` or `nas (disk1)`. */

@@ -160,8 +160,8 @@ export class Facts {
       const {at = 0, text} = turns.at(-1) ?? {}
       return {name, state: 'warning', since: new Date(at).toISOString(), ...defined({problem: text})}
     })
-    const audited = clusterFindings(this.autopilot).map(({code, message, openedAt}): HealthRow => ({
-      name: `backup audit: ${code}`,
+    const audited = clusterFindings(this.autopilot).map(({code, kind, message, openedAt}): HealthRow => ({
+      name: kind === 'guest-disk-full' ? 'disk of a guest' : `backup audit: ${code}`,
       state: 'warning',
       since: openedAt,
       problem: message,

@@ -9,6 +9,8 @@ import {lostPaths} from '../selection.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
+import type {FileSystemUse} from '../../../../domain/guest/file-systems.js'
+import {knownFileSystems} from '../../../backup/guest-disks.js'
 
 export const THIS_MACHINE = 'this machine'
 /**
@@ -27,6 +29,7 @@ interface ServiceContext {
    * The Proxmox VE guest that runs the service. Undefined if it was not found, or the service is outside the cluster.
    */
   readonly clusterGuest: Guest | undefined
+  readonly fileSystems: readonly FileSystemUse[]
   readonly power: 'running' | 'stopped' | undefined
   /**
    * When alerts about a muted service resume, in ms since 1970. Infinity means that they resume once the service is
@@ -84,6 +87,7 @@ export function serviceViews<Row extends ServiceRow>(
       ...(service.update === undefined && {updates: 0}),
       isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
       clusterGuest,
+      fileSystems: clusterGuest === undefined ? [] : knownFileSystems(autopilot, clusterGuest),
       power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,

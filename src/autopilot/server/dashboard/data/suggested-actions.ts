@@ -40,7 +40,9 @@ export function suggestedAction(
   const isFinding = name === 'acknowledge' || name === 'ignore'
   const service = autopilot.settings.services.find((known) =>
     isFinding
-      ? openFindingsOf(autopilot, known).some(({audit, id}) => id === subject && audit === undefined)
+      ? openFindingsOf(autopilot, known).some(
+          ({audit, guestDisk, id}) => id === subject && (audit ?? guestDisk) === undefined,
+        )
       : known.name === subject,
   )
   const action = actions[name]

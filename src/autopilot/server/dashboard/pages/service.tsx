@@ -151,7 +151,9 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
   )
 }
 
-function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, node, paths, power, type}}: ServiceProps) {
+function Placement({addresses, service}: ServiceProps) {
+  const {clusterGuest: guest, fileSystems, isNodeOffline, node, paths, power, type} = service
+  const isRunning = guest?.status === 'running' && power === 'running' && !isNodeOffline
   return (
     <dl class="facts">
       {paths.length > 0 && (
@@ -171,7 +173,16 @@ function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, nod
         {addresses === undefined ? <span data-busy="">looking up…</span> : (addresses[0] ?? 'unknown')}
         {addresses !== undefined && addresses.length > 1 && <small>{addresses.slice(1, 3).join(', ')}</small>}
       </Fact>
-      {guest?.status === 'running' && power === 'running' && !isNodeOffline && <Load {...guest} />}
+      {isRunning && <Load {...guest} />}
+      {isRunning &&
+        fileSystems.map(({mountpoint, totalBytes, usedBytes}) => (
+          <Fact label="Disk">
+            {formatSize(usedBytes)}
+            <small>
+              of {formatSize(totalBytes)} on {mountpoint}
+            </small>
+          </Fact>
+        ))}
     </dl>
   )
 }

@@ -6,6 +6,7 @@
  *     npm run bench -- contexts          `vm list -A` over five servers with 200 ms of latency, compared with one
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
+ *     npm run bench -- agents            `doctor` and the daemon with 100 VMs, of which ten have a hung agent
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- transfer          `backup download` and `backup upload` of 1 GiB, compared with scp and sha256sum
@@ -29,6 +30,7 @@ import {parseArgs} from 'node:util'
 import {parse, stringify} from 'yaml'
 
 import {benchAgainst} from './against.mjs'
+import {AGENT_TARGETS, benchAgents} from './agents.mjs'
 import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
 import {benchChanges} from './changes.mjs'
 import {benchPause} from './pause.mjs'
@@ -63,6 +65,7 @@ const TARGETS = {
   'five servers': 1.5,
   '--version': 3.2,
   'vm list --json': 4.5,
+  ...AGENT_TARGETS,
   ...AUDIT_TARGETS,
   ...TASK_TARGETS,
 }
@@ -339,6 +342,12 @@ async function auditCosts() {
   console.log(`\nAudit of 200 guests on 3 nodes, with 30 backups each\n\n${table(rows)}`)
 }
 
+async function agentCosts() {
+  const measured = await benchAgents({environment, homelab, root, scratch})
+  const rows = measured.map(([name, value]) => [name, Number(value.toFixed(2)), verdict(name, value)])
+  console.log(`\n100 VMs on 3 nodes, of which ten have a hung agent\n\n${table(rows)}`)
+}
+
 async function taskWaits() {
   const measured = await benchTasks({environment, homelab, root, scratch})
   const rows = measured.map(([name, value]) => [name, Number(value.toFixed(2)), verdict(name, value)])
@@ -409,7 +418,7 @@ async function benchClient() {
 }
 
 async function main() {
-  const regular = ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'transfer', 'backups']
+  const regular = ['client', 'contexts', 'diff', 'audit', 'agents', 'tasks', 'changes', 'transfer', 'backups']
   const known = [...regular, 'pause', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
@@ -422,6 +431,7 @@ async function main() {
   if (chosen.includes('contexts')) await allContexts()
   if (chosen.includes('diff')) await diffRequests()
   if (chosen.includes('audit')) await auditCosts()
+  if (chosen.includes('agents')) await agentCosts()
   if (chosen.includes('tasks')) await taskWaits()
   if (chosen.includes('changes'))
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)

@@ -1,13 +1,8 @@
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
 import {defined} from '../../domain/defined.js'
-import {
-  fullFileSystems,
-  listedFileSystems,
-  mayBeFull,
-  type GuestFileSystems,
-} from '../../domain/doctor/file-system-rules.js'
+import {fullFileSystems, mayBeFull, type GuestFileSystems} from '../../domain/doctor/file-system-rules.js'
 import type {Guest} from '../../domain/guest.js'
-import type {FileSystemUse} from '../../domain/guest/file-systems.js'
+import {listedFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
 import {prose} from '../../domain/text/advice.js'
 import {readFileSystems} from '../../services/doctor/file-systems.js'
 import type {Autopilot} from '../core/autopilot.js'

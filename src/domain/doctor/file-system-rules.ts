@@ -26,12 +26,6 @@ interface FullFileSystem extends Diagnosis {
   readonly fix: Prose
 }
 
-/** The root file system of a container, from the list of resources. None for a VM, or if its node reports no use. */
-export function listedFileSystems({diskBytes, diskUsedBytes, type}: Guest): FileSystemUse[] {
-  if (type !== 'lxc' || !diskBytes || !diskUsedBytes) return []
-  return [{mountpoint: '/', usedBytes: diskUsedBytes, totalBytes: diskBytes, usedShare: diskUsedBytes / diskBytes}]
-}
-
 /** Applies the threshold of the nodes' disks. */
 export function isAlmostFull({usedShare}: FileSystemUse): boolean {
   return usedShare >= ALMOST_FULL

@@ -1,4 +1,5 @@
 import type {AgentReplies} from '../shell/agent-answers.js'
+import type {Guest} from '../guest.js'
 
 /** The use of a file system inside a guest. The guest chooses the mount point, so it is untrusted text. */
 export interface FileSystemUse {
@@ -33,4 +34,10 @@ export function writableFileSystems(reported: AgentReplies['get-fsinfo']): FileS
   }
 
   return [...byDevice.values()].sort((a, b) => a.mountpoint.localeCompare(b.mountpoint))
+}
+
+/** The root file system of a container, from the list of resources. None for a VM, or if its node reports no use. */
+export function listedFileSystems({diskBytes, diskUsedBytes, type}: Guest): FileSystemUse[] {
+  if (type !== 'lxc' || !diskBytes || !diskUsedBytes) return []
+  return [{mountpoint: '/', usedBytes: diskUsedBytes, totalBytes: diskBytes, usedShare: diskUsedBytes / diskBytes}]
 }

@@ -3,7 +3,6 @@ import {readDisk} from '../../domain/device/disks.js'
 import {
   fullFileSystems,
   isAlmostFull,
-  listedFileSystems,
   unreadGuests,
   type GuestFileSystems,
 } from '../../domain/doctor/file-system-rules.js'
@@ -12,7 +11,7 @@ import type {Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
-import {writableFileSystems} from '../../domain/guest/file-systems.js'
+import {listedFileSystems, writableFileSystems} from '../../domain/guest/file-systems.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'

@@ -15,7 +15,7 @@ import {
   type GuestAddress,
   type GuestInterface,
 } from '../../domain/guest/address.js'
-import {writableFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
+import {listedFileSystems, writableFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
 import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
@@ -63,8 +63,6 @@ type Images = Readonly<Record<string, CloudImage>>
 
 /** A silent guest agent or a sleeping NAS must not hold up the rest. */
 const DETAIL_TIMEOUT_MS = 2000
-/** An agent that answers other requests can still hang on a dead mount. */
-const FILE_SYSTEMS_TIMEOUT_MS = 500
 
 /** Shows one guest. It is separate from `GuestService` so that `vm list` does not load the configuration parser. */
 export class ShowGuestService extends Service {
@@ -133,16 +131,11 @@ export class ShowGuestService extends Service {
     guest: Guest,
     interfaces: Promise<GuestInterface[] | undefined>,
   ): Promise<FileSystemUse[] | undefined> {
-    if (guest.type === 'lxc') {
-      const {diskBytes: totalBytes, diskUsedBytes: usedBytes} = guest
-      if (!usedBytes || !totalBytes) return undefined
-      return [{mountpoint: '/', usedBytes, totalBytes, usedShare: Math.min(1, usedBytes / totalBytes)}]
-    }
-
+    if (guest.type === 'lxc') return listedFileSystems(guest)
     // The agent handles one request at a time, and both need the same privilege. So ask only after its first answer.
     if (guest.lock === 'backup' || (await interfaces) === undefined) return undefined
     const answer = this.pve.repository(AgentRepository).query(guest, 'get-fsinfo')
-    return within(answer, FILE_SYSTEMS_TIMEOUT_MS).map(writableFileSystems).unwrapOr(undefined)
+    return answer.map(writableFileSystems).unwrapOr(undefined)
   }
 }
 

@@ -49,7 +49,7 @@ export default class Top extends BaseCommand<TopReport> {
     const state = firstState(await this.first())
     const {nodes, storages} = state.sample.resources
     const columns = this.runtime.stdout.columns ?? WIDTH_ELSEWHERE
-    const lines = topLines(state, {columns, rows: ROWS_ELSEWHERE}).slice(0, -2)
+    const lines = topLines(state, {columns, rows: ROWS_ELSEWHERE, isPiped: !this.runtime.stdout.isTTY}).slice(0, -2)
     return this.present({guests: guestsIn(state), nodes, storages, tasks: tasksIn(state)}, {text: lines.join('\n')})
   }
 

@@ -7,6 +7,7 @@ import type {Column} from '../output/columns.js'
 import {asBytes, asPercent, asRate, asTime, asUptime} from '../output/human.js'
 import {renderTable} from '../output/table.js'
 import {printable, textWidth, truncate} from '../output/text-width.js'
+import {withBars} from './bars.js'
 import {
   guestsIn,
   isFilteredByTag,
@@ -21,6 +22,8 @@ import {naturalOrder} from '../../domain/text/natural-order.js'
 interface Screen {
   readonly columns: number
   readonly rows: number
+  /** True for a pipe or file, which gets no bars. */
+  readonly isPiped?: boolean
 }
 
 type Paint = (text: string, column: Column<never>) => string
@@ -51,6 +54,8 @@ const GUESTS: readonly Column<BusyGuest>[] = [
   {key: 'uptimeSeconds', header: 'UPTIME', format: (value) => (value === 0 ? '-' : asUptime(value)), align: right},
 ]
 const WIDE = 110
+/** The terminal widths from which a table has space for bars. */
+const BARS_FROM = {nodes: 80, guests: 145}
 const STORAGES: readonly Column<NodeStorage>[] = [
   {key: 'storage', whole: true},
   {key: 'node', format: (node, {shared}) => (shared ? 'shared' : String(node)), whole: true},
@@ -84,7 +89,7 @@ const KEYS: readonly (readonly [key: string, short: string, help: string])[] = [
 const MARK = '> '
 
 /** The complete screen, as lines that fit its size. */
-export function topLines(state: TopState, {columns, rows}: Screen, paint?: Paint): string[] {
+export function topLines(state: TopState, {columns, isPiped, rows}: Screen, paint?: Paint): string[] {
   const {asked, filter, isHelp = false, isOnTasks, isTyping, problem, sample} = state
   if (isHelp) {
     const help = KEYS.map(([key, , text]) => `${indented(key).padEnd(12)}${text}`)
@@ -96,14 +101,16 @@ export function topLines(state: TopState, {columns, rows}: Screen, paint?: Paint
     renderTable(all, which, {header: true, maxWidth: columns - MARK.length, ...(paint !== undefined && {paint})})
       .split('\n')
       .slice(0, -1)
-  const head = [summary(state), '', ...table(byName(nodes, 'node'), NODES).map(indented), '']
+  const nodeColumns = !isPiped && columns >= BARS_FROM.nodes ? withBars(NODES) : NODES
+  const guestColumns = !isPiped && columns >= BARS_FROM.guests ? withBars(GUESTS) : GUESTS
+  const head = [summary(state), '', ...table(byName(nodes, 'node'), nodeColumns).map(indented), '']
   const fullest = storages
     .filter(({node, shared, storage}) => !shared || storages.find((entry) => entry.storage === storage)?.node === node)
     .toSorted((a, b) => shareOf(b) - shareOf(a))
   const isShown = ({default: isUsual, key}: Column<BusyGuest>): boolean =>
     isUsual !== false || columns >= WIDE || (key === 'tags' && isFilteredByTag(state))
   const busy = guestsIn(state)
-  const found = table(busy, GUESTS.filter(isShown))
+  const found = table(busy, guestColumns.filter(isShown))
   const guests = found.length === 0 ? ['no guests', 'match the filter'] : found
   const tasks = table(tasksIn(state), TASKS)
   const all = sample.resources.guests.filter(({template}) => !template).length

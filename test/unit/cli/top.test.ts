@@ -241,6 +241,18 @@ describe('top', () => {
     expect(rate(withSample(busy, at(10_000, 20_000)))).to.equal(undefined)
   })
 
+  it('draws bars on a terminal, where the table has space for them', () => {
+    const state = firstState(sample(0, [guest(1, 'web', {cpuUsage: 0.5, memoryBytes: 100, memoryUsedBytes: 120})]))
+    const bars = (columns: number, isPiped = false) =>
+      topLines(state, {columns, isPiped, rows: 24})
+        .join('\n')
+        .match(/\[[ |]+]/g)
+    const ofNode = ['[||        ]', '[|||       ]']
+    expect(bars(80)).to.deep.equal(ofNode)
+    expect(bars(145)).to.deep.equal([...ofNode, '[||||||||||]', '[|||||     ]'])
+    expect([bars(79), bars(145, true)]).to.deep.equal([null, null])
+  })
+
   const PICTURES: readonly (readonly [title: string, state: TopState, rows: number, lines: string])[] = [
     [
       'everything that fits',

@@ -58,8 +58,7 @@ export function scheduleFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const {backups, service} = subject
   if (service?.storage === undefined || backups.some(({storage}) => storage === service.storage)) return []
   if (!canWaitForFirstBackup(subject, facts)) return []
-  const advice = prose`To make it now, run "${homelab`autopilot backup run`}".`
-  return [warning('first-backup-pending', 'the autopilot has not made its first backup yet', {advice})]
+  return [warning('first-backup-pending', 'the autopilot has not made its first backup yet')]
 }
 
 function canWaitForFirstBackup(subject: GuestFacts, facts: AuditFacts): boolean {

@@ -26,6 +26,7 @@ for (const owner of ['job', 'autopilot'] as const) {
       expect(metrics).to.contain('backup_ok{service="wiki"} 1').and.not.contain('backup_ok{service="blog"}')
       const summary = await lab.run('autopilot', 'notify', '--summary', '--dry-run')
       expect(summary.json().title).to.contain('no open problems')
+      expect(JSON.stringify(await statusOf('blog'))).to.contain('backup run blog')
 
       await lab.night()
       expect(await statusOf('blog')).to.include({state: 'ok'})

@@ -26,7 +26,7 @@ export function draftFindings(autopilot: Autopilot, faults: readonly Fault[], fa
       subject: cause,
       severity: severity === 'problem' ? 'problem' : 'warning',
       message: messageOf(findings),
-      advice: nextStep(findings, audited),
+      advice: nextStep(findings, audited, group[0]!.job),
       audit: {code, faults: audited, outages: commonOutages(group, facts), ...defined({job: group[0]!.job})},
     }
   })
@@ -38,11 +38,17 @@ function messageOf(findings: readonly AuditFinding[]): string {
   return messages.join('; ')
 }
 
-function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFault[]): Prose {
+function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFault[], job: string | undefined): Prose {
   const {advice, code, fix} = findings[0]!
   // The audit would suggest a second backup job.
   if (code === 'same-node' && faults.every(({service}) => service !== undefined))
     return prose`To copy the backups to another machine: ${homelab`autopilot add copy`}`
+  // The audit cannot suggest this command, because it does not know the names of services.
+  if (code === 'first-backup-pending' && job === undefined) {
+    const services = faults.flatMap(({service}) => service ?? [])
+    return prose`To make it now: ${homelab`autopilot backup run ${services}`}`
+  }
+
   const hasSingleFix = findings.length === 1 && fix !== undefined
   const command = hasSingleFix ? prose`To fix it: ${fix}` : prose`To see more: ${homelab`proxmox backup audit`}`
   return advice === undefined ? command : prose`${advice} ${command}`

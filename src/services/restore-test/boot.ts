@@ -96,8 +96,9 @@ export class BootService extends Service {
       isInitBusy = answer.isErr() && answer.error.kind === 'timeout'
       wasAsked = answer.isOk() || isInitBusy
       if (answer.isErr()) return answer.error.kind === 'not-supported' ? err(answer.error) : undefined
-      initState = answer.value
-      const {detail, state} = parseInitState(initState)
+      const {detail, state} = parseInitState(answer.value)
+      // The raw answer only helps to explain a failure. After a boot, a harmless `degraded` would look like one.
+      initState = state === 'booted' ? '' : answer.value
       if (state === 'booted') return ok(detail)
       if (state === 'failed') return fail('check-failed', detail)
       isInitBusy = state === 'starting'

@@ -114,6 +114,5 @@ function problemOf(
   if (originalSurvives === undefined)
     return "cannot tell where the guest's disks are stored; check that its node is online"
   if (best !== undefined || replicas.length === 0) return undefined
-  const lostDestinations = replicas.map(({destination}) => destination).join(', ')
-  return `no backup would survive (lost: ${lostDestinations})`
+  return 'no backup would survive'
 }

@@ -78,6 +78,14 @@ export class Survival {
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
     const placements = await this.#placements(services, locations)
     const names = new Set([...general, ...knownNames(placements)])
+    // The scenario of a network storage includes its server, so the server's address would only repeat it.
+    const {nodes, storages} = locations.cluster
+    const storageNames = storages.map(({storage}) => storage).filter((storage) => names.has(storage))
+    const kept = new Set([...general, ...nodes, ...storageNames])
+    for (const name of storageNames.flatMap((storage) => lostTogether(storage, locations))) {
+      if (!kept.has(name)) names.delete(name)
+    }
+
     return [...names].map((lost) => ({lost, survivors: this.#survivors(placements, lost, locations)}))
   }
 

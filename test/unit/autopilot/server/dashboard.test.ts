@@ -717,7 +717,7 @@ describe('dashboard', () => {
     observe(monitored('api'))
     observe(monitored('node', 'pve3'), {state: 'down', problem: 'pve3 is offline'})
     expect(await read('/'))
-      .to.contain('capacity of pve1 up')
+      .to.contain('Proxmox VE API: ok')
       .and.contain('capacity of pve3 unknown')
       .and.contain('no current data: pve3 is offline')
   })

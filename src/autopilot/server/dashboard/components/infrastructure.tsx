@@ -20,9 +20,9 @@ interface InfrastructureProps {
 export function Infrastructure({cluster, rows}: InfrastructureProps) {
   const {facts, problem} = cluster
   const {nodes = [], storages = []} = facts ?? {}
-  // Leave nodes and healthy storages out of the infrastructure list, because the page already shows them as tiles.
+  // Nodes and storages have tiles that show their usage, so the list has only their problems.
   const hasTile = ({name, state}: HealthRow): boolean =>
-    name.startsWith('node ') || (name.startsWith('storage ') && state === 'up')
+    name.startsWith('node ') || (/^(?:storage|capacity of) /.test(name) && state === 'up')
   const listed = rows.filter((row) => facts === undefined || !hasTile(row))
   const isEmpty = problem === undefined && listed.length + nodes.length === 0
   return (
@@ -53,7 +53,7 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
       <ul class="checks">
         {listed.map(({name, problem: reason, state}) => (
           <li class={reason === undefined ? undefined : 'with-reason'}>
-            <State tone={toneOfHealth(state)}>{state === 'warning' ? name : `${name} ${state}`}</State>
+            <State tone={toneOfHealth(state)}>{checkLabel(name, state)}</State>
             {reason !== undefined && (
               <p class="detail">
                 <Text text={reason} />
@@ -64,6 +64,12 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
       </ul>
     </section>
   )
+}
+
+/** Says `ok` instead of `up`, which does not fit a quorum, a folder or free memory. */
+function checkLabel(name: string, state: HealthRow['state']): string {
+  if (state === 'warning') return name
+  return state === 'up' ? `${name}: ok` : `${name} ${state}`
 }
 
 /** Explains why a page has no data from the cluster. Renders nothing if the data is available. */

@@ -68,7 +68,7 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
   const affected = survivors.filter((survivor) => isAffected(survivor))
   const groups = new Map<string, {text: Prose; members: Survivor[]}>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
-    const {place, problem = 'no backup would survive this disaster', state} = survivor
+    const {place, problem = 'no backup to restore from', state} = survivor
     const text =
       state === 'ok' && !losesBackups(survivor)
         ? `restore from ${place === PRIMARY ? 'the primary destination' : place}`

@@ -274,6 +274,18 @@ describe('surviving backups after a loss', () => {
     expect(await new Survival(autopilot).unprotected(services)).to.deep.equal([{service: 'db', lost: 'pve1'}])
   })
 
+  it('a network storage and its server are one disaster', async () => {
+    const guests = [{type: 'qemu', vmid: 101, name: 'db', node: 'pve1'}]
+    const storages = [{storage: 'tank', type: 'nfs', shared: true, options: {server: '10.0.0.5'}}]
+    const pve = clusterOf(guests, () => ({scsi0: 'tank:vm-101-disk-0,size=8G'}), {storages})
+    const services = [{name: 'db', type: 'vm', backup: true, paths: [], exclude: []}]
+    const settings = {...DEFAULTS, services}
+    const database = await memoryDatabase()
+    const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
+    const scenarios = await new Survival(autopilot).scenarios(services)
+    expect(scenarios.map(({lost}) => lost)).to.deep.equal([THIS_MACHINE, HOME, 'pve1', 'tank'])
+  })
+
   it('losing this machine is the same as losing the node that it runs on', async () => {
     const [node = ''] = os.hostname().split('.')
     const guests = [{type: 'qemu', vmid: 101, name: 'db', node, status: 'running'}]
@@ -339,7 +351,7 @@ describe('surviving backups after a loss', () => {
       service: 'photos',
       state: 'problem',
       isThere: false,
-      problem: 'no backup would survive (lost: backup, usb)',
+      problem: 'no backup would survive',
     })
   })
 

@@ -65,6 +65,9 @@ const listed =
   ({names}: Asked): Candidate[] =>
     column(names.rows(argv), key, meaning)
 
+/** `autopilot status` has the names too, but it scans the destinations and sends alerts. */
+const services = listed(['autopilot', 'validate', '--list-services'], 'name', 'type')
+
 /** Candidates by the name of an argument or flag, or by the name of its value in the help text. */
 // eslint-disable-next-line no-restricted-syntax -- the keys are not user input, and a shared import would slow every start
 const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
@@ -157,6 +160,9 @@ export function valuesOf(name: string, value: string | readonly string[] | undef
   if (typeof value === 'object') return value.map((choice) => [choice])
   const {command, given} = asked
   if (command.startsWith('proxmox api') && /^(?:path|--data|-d)$/.test(name)) return forApi(asked, name !== 'path')
+  if (command.startsWith('autopilot ') && /^(?:--)?service$/.test(name)) return services(asked)
+  if (/^autopilot (?:un)?mute$/.test(command) && name === 'name')
+    return [...services(asked), ...ofCluster('node', 'node')(asked), ...ofCluster('storage', 'storage')(asked)]
   if (name.startsWith('-')) {
     const called = /^[a-z]+/i.exec(value ?? '')?.[0].toLowerCase() ?? ''
     return (VALUES[called] ?? VALUES[name.replace(/^-+/, '')])?.(asked) ?? []

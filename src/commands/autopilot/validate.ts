@@ -20,6 +20,7 @@ export default class AutopilotValidate extends AutopilotCommand {
     'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist, and that the backups will fit under the retention policy. It tries every kind of access that a run will use: the privileges of the login, SSH to each node and host, and each destination. It reports what the host of a service cannot do, and fails if a scheduled job needs it. It lists the databases that it finds, and how each one is captured. For each remote repository, the command shows how much verification downloads per month. Validation changes nothing and sends no notifications.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --online']
   static override flags = {
+    'list-services': Flags.boolean({description: 'Only list the services of the config file.', exclusive: ['online']}),
     online: Flags.boolean({
       description: 'Also check that the configured guests, storages, files, programs and secrets exist.',
     }),
@@ -32,6 +33,11 @@ export default class AutopilotValidate extends AutopilotCommand {
     const {flags} = await this.parse(AutopilotValidate)
     const settings = await this.settingsWithGuests()
     const {channels, file, services, warnings} = settings
+    if (flags['list-services']) {
+      const rows = services.map(({name, type}) => ({name, type}))
+      return this.present(rows, {columns: [{key: 'name'}, {key: 'type'}], empty: 'no services in the config file'})
+    }
+
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
     if (channels.length === 0) await this.warning(NO_CHANNEL)
     this.unwrap(checkPlugins(pluginsOf(settings)))

@@ -18,6 +18,9 @@ const vocabulary: Vocabulary = {
     'proxmox snapshot rollback': command(['name'], [], true),
     'proxmox api post': command(['path'], [4]),
     help: command(['command']),
+    'autopilot check': command(['service'], [], true),
+    'autopilot rename': command(['service', 'name']),
+    'autopilot mute': command(['name']),
   },
   flags: [
     {names: ['--node'], description: 'Node.', value: 'NODE'},
@@ -49,6 +52,7 @@ const asked: (readonly string[])[] = []
 const names = {
   rows(argv: readonly string[]) {
     asked.push(argv)
+    if (argv.includes('--list-services')) return [{name: 'db'}, {name: 'photos'}]
     if (argv.includes('paths')) return paths
     if (argv.includes('files')) return [{name: 'alpine-3.22-default_20250617_amd64.tar.xz'}]
     return argv.includes('snapshot') ? [{name: 'before-upgrade'}] : cluster
@@ -61,8 +65,11 @@ const words = (line: string) => {
 
 describe('completion', () => {
   const cases: readonly [line: string, expected: readonly string[] | string][] = [
-    ['', ['proxmox', 'help', 'vm', 'lxc', 'iso', 'snapshot', 'api']],
+    ['', ['proxmox', 'help', 'autopilot', 'vm', 'lxc', 'iso', 'snapshot', 'api']],
     ['v', ['vm']],
+    ['autopilot check db p', ['photos']],
+    ['autopilot rename photos ', []],
+    ['autopilot mute p', ['photos', 'pve1', 'pve2']],
     ['vm s', ['show', 'start']],
     ['vm create --node ', ['pve1', 'pve2']],
     ['help vm s', ['show', 'start']],

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
-import {statusNotes, statusReminders} from '../../autopilot/cli/output/findings.js'
+import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
 import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
@@ -72,20 +72,21 @@ export default class AutopilotStatus extends AutopilotCommand {
     const output = {isLocal: flags.local, isTable: this.format === 'table'}
     const daemon = await reportDaemon(this, autopilot, output)
     const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
-    const all = serviceStatus(autopilot, timing.now(), checked).map((row) => ({...row, daemon}))
+    const statuses = serviceStatus(autopilot, timing.now(), checked)
+    const all = statuses.map((row) => ({...(output.isTable ? withBackupProblem(row) : row), daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     const typeLabels = new Map(asked.map((service) => [service.name, typeLabel(service)]))
     const isOne = args.service !== undefined
     const shown = this.present(isOne ? rows[0]! : rows, {
-      columns: statusColumns(rows, typeLabels, isOne),
+      columns: statusColumns(rows, typeLabels, isOne, output.isTable && this.runtime.stdout.isTTY),
       empty: prose`no services in the config file. To add one: ${homelab`autopilot add folder`}`,
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
     const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot))
     if (this.format === 'table' && findings.length > 0)
-      this.onClose(() => this.note(joinProse(['', ...findings], '\n')))
+      this.onClose(() => this.note(prose`\n${joinProse(findings, '\n\n')}`))
     return shown
   }
 

@@ -58,7 +58,7 @@ describe('autopilot findings', () => {
     const table = await run('status')
     expect(table.exitCode).to.equal(0)
     expect(table.stderr)
-      .to.contain(`notice ${id} (photos): ${at('photos')} lost 5 of 6 files`)
+      .to.contain(`notice [${id}] photos: ${at('photos')} lost 5 of 6 files`)
       .and.contain('  To get the files back, run: homelab autopilot restore photos')
       .and.contain(`homelab autopilot ack ${id}\n`)
 

@@ -73,7 +73,7 @@ describe('the autopilot without Linux or GNU tar', () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [`${folder.path}/photos`]}]
     folder.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: `${folder.path}/backups`}, services}), 0o600)
     const {stderr} = await autopilot('status', {runtime: {platform: 'darwin'}})
-    expect(stderr).to.contain('to start the daemon: homelab autopilot deploy')
+    expect(stderr).to.contain('To start it: homelab autopilot deploy')
   })
 
   it('a Mac lists the backups of a folder, but does not restore them', async () => {

@@ -2,6 +2,7 @@ import type {AuditCode} from '../../../domain/audit/codes.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
+import {dictionary} from '../../../domain/dictionary.js'
 import {utcText} from '../../../domain/time/zone.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -118,6 +119,9 @@ export interface FindingStatus extends Pick<
   readonly heldRuns?: readonly string[]
   readonly holdExpiresAt?: string
 }
+
+/** The reason to show for a state of the backup, if the service has no other `problem`. */
+export const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
 const iso = (time: number): string => new Date(time).toISOString()
 

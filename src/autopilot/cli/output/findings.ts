@@ -3,7 +3,13 @@ import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
 import {findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
-import {backupVerdict, copyVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import {
+  BACKUP_PROBLEMS,
+  backupVerdict,
+  copyVerdict,
+  type FindingStatus,
+  type ServiceStatus,
+} from '../../backup/catalog/status.js'
 import type {ServiceResult} from '../../backup/backup.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
 import {CONTENT_FINDINGS} from '../../backup/inspect.js'
@@ -16,18 +22,19 @@ import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
 import {declareStopStep} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
-export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
-  const subject = service === undefined ? '' : ` (${service})`
-  return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => prose`  ${step}`)]
+export function findingLines({id, kind, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
+  // The audit's messages already start with their guests.
+  const subject = service === undefined || kind === 'audit' ? '' : `${service}: `
+  return [`${severity} [${id}] ${subject}${message}`, ...nextSteps.map((step) => prose`  ${step}`)]
 }
 
 /**
- * Formats the unresolved backup problems of these services. A problem that affects several services is listed once.
+ * Returns a paragraph for each open finding of these services. A finding about several services is listed once.
  * @param shown problem messages that were already printed, and are not repeated
  */
-function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): Prose[] {
+function findingParagraphs(services: readonly ServiceStatus[], shown: readonly string[]): Prose[][] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
-  return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
+  return [...new Set(all.map(({finding}) => finding.id))].map((id) => {
     const concerned = all.filter(({finding}) => finding.id === id)
     const {finding, name} = concerned[0]!
     const [heading = '', ...steps] = findingLines(finding, concerned.length === 1 ? name : undefined)
@@ -37,7 +44,7 @@ function openFindingLines(services: readonly ServiceStatus[], shown: readonly st
 }
 
 /**
- * Returns the lines below the table of `autopilot status`.
+ * Returns the paragraphs below the table of `autopilot status`.
  * @param shown problem messages that were already printed
  * @param ofCluster the findings that concern no service
  */
@@ -47,10 +54,8 @@ export function statusNotes(
   ofCluster: readonly FindingStatus[],
 ): Prose[] {
   // The warning about unlisted guests already covers `no-job`.
-  const others = ofCluster.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
-  return [
-    ...openFindingLines(services, shown),
-    ...others,
+  const others = ofCluster.filter(({code}) => code !== 'no-job').map((finding) => findingLines(finding))
+  const remarks = [
     ...(services[0]?.alertWarnings ?? []).map((text) => prose`warning: ${text}`),
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
     ...downGuestLines(services),
@@ -58,6 +63,23 @@ export function statusNotes(
     ...notLoadTestedLines(services),
     ...services.flatMap(({name, updateWarning}) => (updateWarning === undefined ? [] : `${name}: ${updateWarning}`)),
   ]
+  const paragraphs = [backUpLines(services), ...findingParagraphs(services, shown), ...others, remarks]
+  return paragraphs.filter((lines) => lines.length > 0).map((lines) => joinProse(lines, '\n'))
+}
+
+/** Suggests one command for all services whose only problem is a missing or old backup. */
+function backUpLines(services: readonly ServiceStatus[]): Prose[] {
+  const due = services.filter(({backup, problem}) => problem !== undefined && problem === BACKUP_PROBLEMS[backup])
+  if (due.length === 0) return []
+  const names = due.map(({name}) => name)
+  const subject = names.length === 1 ? names[0] : `${names.length} services`
+  return [prose`To back up ${subject} now: ${homelab`autopilot backup run ${names}`}`]
+}
+
+/** Names a missing or old backup as the problem of a service that has no other. */
+export function withBackupProblem(status: ServiceStatus): ServiceStatus {
+  const problem = status.problem ?? BACKUP_PROBLEMS[status.backup]
+  return status.state === 'problem' && problem !== undefined ? {...status, problem} : status
 }
 
 function downGuestLines(services: readonly ServiceStatus[]): Prose[] {

@@ -8,11 +8,13 @@ import {backupText, copiesText, problemText, stateText} from './findings.js'
  * Returns the columns of `autopilot status`.
  * @param typeLabels the type to show, by service name
  * @param isOne true if the user asked for one service
+ * @param isOnTerminal true for a table on a terminal, which omits an empty PROBLEM column
  */
 export function statusColumns(
   rows: readonly ServiceStatus[],
   typeLabels: ReadonlyMap<string, string>,
   isOne: boolean,
+  isOnTerminal: boolean,
 ): Column<ServiceStatus & {readonly daemon: unknown}>[] {
   return [
     {key: 'name'},
@@ -47,6 +49,12 @@ export function statusColumns(
       default: rows.some(({copies}) => copies !== undefined),
       format: (_copies, row) => copiesText(row),
     },
-    {key: 'problem', isText: true, isFootnote: true, format: (_problem, row) => problemText(row)},
+    {
+      key: 'problem',
+      isText: true,
+      isFootnote: true,
+      default: !isOnTerminal || rows.some(({problem}) => problem !== undefined),
+      format: (_problem, row) => problemText(row),
+    },
   ]
 }

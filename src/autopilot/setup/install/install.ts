@@ -155,6 +155,6 @@ export function phoneAccessText(environment: AppEnvironment): Prose {
 export function daemonText(processId: number | undefined, platform: NodeJS.Platform): Prose {
   const start = platform === 'linux' ? homelab`autopilot install --start` : homelab`autopilot deploy`
   return processId === undefined
-    ? prose`no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: ${start}`
+    ? prose`no daemon is running on this machine, so the autopilot is idle. To start it: ${start}`
     : `the daemon is running (process ${processId})`
 }

@@ -1,4 +1,4 @@
-import {dictionary} from '../../../../domain/dictionary.js'
+import {BACKUP_PROBLEMS} from '../../../backup/catalog/status.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
 import {monitored} from '../../../core/settings/monitored.js'
@@ -20,8 +20,6 @@ export interface RootCause {
 }
 
 /** The text to show for a missing or outdated backup if there is no more specific message. */
-const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
-
 /**
  * Returns the root causes of the current problems: outages first, and then the problems that several services share.
  * @param infrastructure the health of nodes, storages and connections

@@ -1,6 +1,6 @@
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
 import {defined} from '../../domain/defined.js'
-import {fullFileSystems, mayBeFull, type GuestFileSystems} from '../../domain/doctor/file-system-rules.js'
+import {hasRecovered, fullFileSystems, mayBeFull, type GuestFileSystems} from '../../domain/doctor/file-system-rules.js'
 import type {Guest} from '../../domain/guest.js'
 import {listedFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
 import {prose} from '../../domain/text/advice.js'
@@ -65,8 +65,10 @@ export async function reviewGuestDisks(
       const {guestDisk} = finding
       const guest = guests.find(({vmid}) => vmid === guestDisk?.vmid)
       if (guestDisk === undefined || guest === undefined) continue
-      const wasRead = readings.some((reading) => reading.guest === guest && reading.fileSystems.length > 0)
-      if (!wasRead && !mayBeFull(guest, guestDisk.mountpoint, ignore)) drafts.push(finding)
+      if (drafts.some(({subject}) => subject === finding.subject)) continue
+      const fileSystems = readings.find((reading) => reading.guest === guest)?.fileSystems ?? []
+      const {mountpoint} = guestDisk
+      if (!hasRecovered(fileSystems, mountpoint) && !mayBeFull(guest, mountpoint, ignore)) drafts.push(finding)
     }
 
     reportFindings(autopilot, {service: ALL_SERVICES, codes: ['guest-disk-full']}, drafts)

@@ -9,6 +9,8 @@ import {ALMOST_FULL} from './storage-rules.js'
 
 /** The suggested growth, as a share of the file system. A full one is then 80% full. */
 const GROWTH = 0.25
+/** A share of the file system. Without this margin, one that hovers at the threshold would alert again and again. */
+const HYSTERESIS = 0.02
 const MAX_NAMES = 5
 
 export interface GuestFileSystems {
@@ -29,6 +31,12 @@ interface FullFileSystem extends Diagnosis {
 /** Applies the threshold of the nodes' disks. */
 export function isAlmostFull({usedShare}: FileSystemUse): boolean {
   return usedShare >= ALMOST_FULL
+}
+
+/** True if a reading ends the warning about a mount point. A guest that could not be read ends none. */
+export function hasRecovered(fileSystems: readonly FileSystemUse[], mountpoint: string): boolean {
+  const usedShare = fileSystems.find((use) => use.mountpoint === mountpoint)?.usedShare ?? 0
+  return fileSystems.length > 0 && usedShare < ALMOST_FULL - HYSTERESIS
 }
 
 /** True if `audit.ignore` declares it intended that a file system is full. */

@@ -91,6 +91,16 @@ describe('full disks inside guests', () => {
     expect(alerts).to.deep.equal(['lab-1001 disk_space_warning'])
   })
 
+  it('a file system that hovers at the threshold sends one alert', async () => {
+    for (const used of [90, 89, 91]) {
+      const root = {name: 'sda1', mountpoint: '/', type: 'ext4', 'total-bytes': 100, 'used-bytes': used, disk: []}
+      cluster.simulator.world.store.of('guests').update(1001, {behaviour: {agent: {'get-fsinfo': [root]}}})
+      expect(await warningsAfter(61)).to.have.length(1)
+    }
+
+    expect(alerts).to.have.length(1)
+  })
+
   it('an ignore rule ends only the warning of its guest and mount point', async () => {
     const code = 'guest-disk-full'
     ignore = [

@@ -109,3 +109,8 @@ export function adviceFor(finding: StoredFinding): Prose[] {
   const ignoring = ignore === undefined ? [] : [prose`${when}: ${homelab`autopilot ignore ${id}`}`]
   return [advice, ...held, ...ack, ...ignoring]
 }
+
+/** True if the messages of such findings already start with their guests. */
+export function namesGuests(code: FindingCode): boolean {
+  return code === 'audit' || code === 'guest-disk-full'
+}

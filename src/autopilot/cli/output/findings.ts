@@ -2,7 +2,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
-import {findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
+import {namesGuests, findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
 import {
   BACKUP_PROBLEMS,
   backupVerdict,
@@ -23,8 +23,7 @@ import {declareStopStep} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
 export function findingLines({id, kind, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
-  // The audit's messages already start with their guests.
-  const subject = service === undefined || kind === 'audit' ? '' : `${service}: `
+  const subject = service === undefined || namesGuests(kind) ? '' : `${service}: `
   return [`${severity} [${id}] ${subject}${message}`, ...nextSteps.map((step) => prose`  ${step}`)]
 }
 

@@ -1,7 +1,7 @@
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {countsAsProblem} from '../../backup/catalog/findings.js'
+import {namesGuests, countsAsProblem} from '../../backup/catalog/findings.js'
 import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {FileHistory} from '../../backup/changes/files.js'
 import {nextStep, type GoodNews} from '../../core/alert.js'
@@ -151,7 +151,6 @@ function findingLines(
   services: readonly ServiceStatus[],
   isSelected: typeof countsAsProblem,
 ): string[] {
-  const namesGuests = (code: string) => code === 'audit' || code === 'guest-disk-full'
   const audited = catalog.openFindings().filter((finding) => namesGuests(finding.code) && isSelected(finding))
   const ofServices = services.flatMap(({findings = [], name}) =>
     findings

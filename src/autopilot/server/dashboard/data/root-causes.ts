@@ -19,7 +19,6 @@ export interface RootCause {
   readonly explained: readonly string[]
 }
 
-/** The text to show for a missing or outdated backup if there is no more specific message. */
 /**
  * Returns the root causes of the current problems: outages first, and then the problems that several services share.
  * @param infrastructure the health of nodes, storages and connections

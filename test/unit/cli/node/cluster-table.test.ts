@@ -1,5 +1,6 @@
 import {expect} from 'chai'
-import {clusterStatusText} from '../../../../src/cli/node/cluster-table.js'
+import {clusterStatusView} from '../../../../src/cli/node/cluster-table.js'
+import {render} from '../../../../src/cli/output/render.js'
 import type {ClusterHealth} from '../../../../src/services/cluster/health.js'
 
 const GIB = 2 ** 30
@@ -15,15 +16,20 @@ const node = (name: string, more = {}) => ({
   storages: [],
   ...more,
 })
-const lines = (overview: object): string[] =>
-  clusterStatusText(overview as ClusterHealth)
+
+async function lines(overview: object): Promise<string[]> {
+  const text = await render(overview, clusterStatusView(overview as ClusterHealth), {format: 'table', header: true})
+  return text
+    ._unsafeUnwrap()
+    .trimEnd()
     .split('\n')
     .map((line) => line.replaceAll(/ {2,}/g, '  ').trim())
+}
 
 describe('the cluster status table', () => {
   const heading = 'NODE  STATUS  VERSION  LOAD  CPU  MEMORY USED  MEMORY  UPTIME  STORAGE'
 
-  it('the cluster status shows the nodes and the other cluster components', () => {
+  it('the cluster status shows the nodes and the other cluster components', async () => {
     const storages = [
       {storage: 'nas', usedBytes: 1, totalBytes: 4},
       {storage: 'new', usedBytes: 0, totalBytes: 0},
@@ -36,7 +42,7 @@ describe('the cluster status table', () => {
       votes: 1,
     }
     expect(
-      lines({
+      await lines({
         name: 'lab',
         standalone: false,
         quorate: true,
@@ -55,17 +61,22 @@ describe('the cluster status table', () => {
     ])
   })
 
-  it('the cluster status omits unknown values', () => {
+  it('the cluster status omits unknown values', async () => {
     const quorumDevice = {state: 'Connect failed', connected: false, votes: 2}
-    const found = lines({standalone: false, quorate: false, nodes: [], quorumDevice, ha: {services: []}, remarks: []})
+    const found = await lines({
+      standalone: false,
+      quorate: false,
+      nodes: [],
+      quorumDevice,
+      ha: {services: []},
+      remarks: [],
+    })
     expect(found[0]).to.equal('cluster : NO QUORUM, changes are not possible')
     expect(found.slice(-2)).to.deep.equal([
       ...['quorum device: Connect failed, 2 votes', 'high availability: 0 guests, master none'],
     ])
-    expect(lines({standalone: true, quorate: true, nodes: [], remarks: []})).to.deep.equal([
+    expect(await lines({standalone: true, quorate: true, nodes: [], remarks: []})).to.deep.equal([
       'single server, no cluster',
-      '',
-      '',
     ])
   })
 })

@@ -30,8 +30,7 @@ describe('restore tests of guests with devices, bind mounts and raw LXC options'
     return JSON.parse((await cluster.run(['autopilot', ...argv, '--json'], options)).stdout)
   }
 
-  it('with a token, every unusual guest passes its restore test or is not testable', async function () {
-    this.timeout(120_000)
+  it('with a token, every unusual guest passes its restore test or is not testable', async () => {
     const backups: Outcome[] = (await run('backup', 'run')).results
     const before: {name: string; state: string}[] = await run('status')
     const tests: Outcome[] = (await run('restore-test', ...backups.flatMap(({error, target}) => (error ? [] : target))))

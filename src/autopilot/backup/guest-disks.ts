@@ -84,13 +84,12 @@ function draftsOf(
 ): FindingDraft[] {
   const {guest} = reading
   const service = settings.services.find((candidate) => !candidate.isGone && isGuest(candidate, guest))?.name
-  const purpose = reading.disk === undefined ? 'To find the disk' : 'To grow the disk'
   return fullFileSystems(reading, guests, ignore).map(({evidence, fix, message, part, severity, subject}) => ({
     code: 'guest-disk-full',
     severity,
     subject: `${guest.vmid} ${part}`,
     message: `${subject}: ${message}`,
-    advice: prose`${evidence}. ${purpose}: ${fix}`,
+    advice: prose`${evidence}. To fix it: ${fix}`,
     guestDisk: defined({vmid: guest.vmid, name: subject, mountpoint: part, service}),
   }))
 }

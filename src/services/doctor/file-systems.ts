@@ -47,7 +47,7 @@ export async function readFileSystems(
   const running = guests.filter(({status}) => status === 'running')
   const readings = new Map<number, GuestFileSystems>()
   for (const guest of running.filter(({type}) => type === 'lxc'))
-    readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest), disk: 'rootfs'})
+    readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest)})
 
   const askInTurn = async (vms: readonly Guest[], limit: AbortSignal): Promise<void> => {
     for (const guest of vms) {
@@ -75,7 +75,7 @@ async function readVm(pve: Pve, guest: Guest): Promise<GuestFileSystems> {
     .map(([key, value]) => readDisk('qemu', key, String(value)))
     .filter(({kind}) => kind === 'disk')
   // A disk without a storage is a device of the node, which cannot grow.
-  return {guest, fileSystems, disk: others.length === 0 && disk?.storage !== undefined ? disk.key : undefined}
+  return {guest, fileSystems, disk: others.length === 0 && disk?.storage !== undefined ? disk : undefined}
 }
 
 function aborted(signal: AbortSignal): Promise<unknown> {

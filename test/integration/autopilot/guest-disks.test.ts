@@ -63,6 +63,14 @@ describe('full disks inside guests', () => {
     expect((await doctor()).stdout).to.contain('vm disk list lab-1001')
   })
 
+  it('doctor suggests no resize for a file system that is much smaller or larger than the disk', async () => {
+    for (const bytes of [6 * 2 ** 30, 2 ** 43]) {
+      const root = {name: 'sda1', mountpoint: '/', type: 'ext4', 'total-bytes': bytes, 'used-bytes': bytes, disk: []}
+      cluster.simulator.world.store.of('guests').update(1001, {behaviour: {agent: {'get-fsinfo': [root]}}})
+      expect((await doctor()).stdout).to.contain('vm disk list lab-1001')
+    }
+  })
+
   it('a node gets no second request while an agent has not answered', async () => {
     const all = await guests()
     const stop = new AbortController()

@@ -4,6 +4,7 @@ import {parseNet} from '../config/network.js'
 import {parseProperties} from '../config/property-string.js'
 import {guestLimits} from '../../views/guest-figures.js'
 import {AGENT_COMMANDS, refusalOf} from './commands.js'
+import {diskSizes} from '../../views/disks.js'
 
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord} from '../../kernel/state.js'
@@ -110,7 +111,7 @@ function fileSystems(guest: GuestRecord): Json {
 }
 
 function fileSystem(guest: GuestRecord, key: string, index: number): Record<string, Json> {
-  const bytes = guestLimits(guest).maxdisk
+  const bytes = diskSizes(guest).get(key) ?? 0
   return {
     name: `sd${String.fromCodePoint(97 + index)}1`,
     mountpoint: index === 0 ? '/' : `/mnt/${key}`,

@@ -55,7 +55,8 @@ function sourceOf(importer, name) {
 /** The imports of each file that was read, for one run of the linter. */
 const graph = new Map()
 
-function importsOf(file) {
+/** The absolute paths of the project's files that a file imports. */
+export function importsOf(file) {
   let imports = graph.get(file)
   if (!imports) {
     const text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''

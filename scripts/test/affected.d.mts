@@ -1,0 +1,1 @@
+export function affectedBy(changed: readonly string[]): {dependents: string[]; tests: string[]}

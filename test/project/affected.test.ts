@@ -1,0 +1,17 @@
+import {expect} from 'chai'
+
+import {affectedBy} from '../../scripts/test/affected.mjs'
+
+describe('the files that npm run check selects', () => {
+  it('a service selects its unit test, and the commands that use it through other files', () => {
+    const {dependents, tests} = affectedBy(['src/services/create/submit.ts'])
+    expect(dependents).to.include('src/commands/proxmox/vm/create.ts').and.not.include('src/domain/failure.ts')
+    expect(tests).to.include('test/unit/services/create/submit.test.ts')
+    expect(tests).not.to.include('test/unit/domain/text/size.test.ts')
+  })
+
+  it('a changed test selects itself, unless it needs real programs', () => {
+    const test = 'test/integration/cli/help.test.ts'
+    expect(affectedBy([test, 'test/system/fire.test.ts', 'README.md']).tests).to.deep.equal([test])
+  })
+})

@@ -3,8 +3,9 @@
  *
  * The work happens in a folder beside dist that replaces it at the end: a command that runs meanwhile finds the old tree or the new one, never half of each.
  *
- *     node scripts/build/build.mjs            what running needs (also `prepare`)
- *     node scripts/build/build.mjs --types    and the declarations of homelab/simulator (`npm pack` asks for them)
+ *     node scripts/build/build.mjs            does nothing if the build is current (also `prepare`)
+ *     node scripts/build/build.mjs --force    always builds, as releases do
+ *     node scripts/build/build.mjs --types    always builds, with the declarations of homelab/simulator (also `npm pack`)
  */
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -16,6 +17,7 @@ import {bundle} from './bundle.mjs'
 import {NOTICES_FILE, noticesOf} from './notices.mjs'
 import {writeReference} from './reference.mjs'
 import {sbomOf} from './sbom.mjs'
+import {inputsOf, isBuilt, writeStamp} from './stamp.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
@@ -112,6 +114,10 @@ function replace(target, fresh, trash) {
   fs.renameSync(fresh, target)
 }
 
+const needsTypes = ['pack', 'publish'].includes(process.env.npm_command ?? '') || process.argv.includes('--types')
+if (!needsTypes && !process.argv.includes('--force') && isBuilt(root)) process.exit(0)
+
+const inputs = inputsOf(root)
 // The staging folder is inside the package, because importing the commands for the manifest needs node_modules.
 const stage = fs.mkdtempSync(path.join(root, '.build-'))
 try {
@@ -120,9 +126,9 @@ try {
   copySchema(outdir)
   fs.writeFileSync(path.join(outdir, NOTICES_FILE), noticesOf(metafile, root))
   fs.writeFileSync(path.join(outdir, 'sbom.cdx.json'), JSON.stringify(sbomOf(metafile, root), undefined, 2))
-  const packing = ['pack', 'publish'].includes(process.env.npm_command ?? '')
-  if (packing || process.argv.includes('--types')) declarations(stage, outdir)
+  if (needsTypes) declarations(stage, outdir)
   await describeCommands(stage)
+  writeStamp(root, stage, inputs, metafile)
   replace(path.join(root, 'dist'), outdir, path.join(stage, 'old'))
   fs.renameSync(path.join(stage, 'oclif.manifest.json'), path.join(root, 'oclif.manifest.json'))
 } finally {

@@ -50,9 +50,8 @@ function sourcesUnder(folder) {
  * Bundles every command, checks what came out, and returns esbuild's metafile, whose paths are relative to the root.
  *
  * @param {string} outdir where the files go
- * @param {{write?: boolean}} [options] `write: false` is a dry run
  */
-export async function bundle(outdir, {write = true} = {}) {
+export async function bundle(outdir) {
   const diet = bundleDiet()
   // ws looks for native helpers otherwise, which an installed copy doesn't have.
   const defineAlways = {'process.env.WS_NO_BUFFER_UTIL': '"1"', 'process.env.WS_NO_UTF_8_VALIDATE': '"1"'}
@@ -108,11 +107,11 @@ export async function bundle(outdir, {write = true} = {}) {
   const plugins = [...options.plugins, sharedChunks(first.metafile, root)]
   const built = await Promise.all([
     esbuild.build({...program, plugins}),
-    esbuild.build({...worker, write}),
-    esbuild.build({...simulator, write}),
-    esbuild.build({...browser, write}),
+    esbuild.build(worker),
+    esbuild.build(simulator),
+    esbuild.build(browser),
   ])
-  if (write) await commonJs(built[0].outputFiles)
+  await commonJs(built[0].outputFiles)
   const metafile = {
     inputs: Object.assign({}, ...built.map((result) => result.metafile.inputs)),
     outputs: Object.assign({}, ...built.map((result) => result.metafile.outputs)),

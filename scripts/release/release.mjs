@@ -111,7 +111,7 @@ function notes() {
 const releaseNotes = notes()
 const installer = installScript(process.env.REPOSITORY_URL, version)
 fs.rmSync(release, {force: true, recursive: true})
-run(process.execPath, 'scripts/build/build.mjs')
+run(process.execPath, 'scripts/build/build.mjs', '--force')
 run(process.execPath, 'scripts/release/standalone.mjs', ...PLATFORMS)
 fs.copyFileSync(path.join(root, 'dist/sbom.cdx.json'), sbomFile('npm'))
 for (const platform of PLATFORMS) {

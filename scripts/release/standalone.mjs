@@ -130,6 +130,7 @@ async function build(platform, name) {
 const platforms = process.argv.slice(2)
 const unknown = [HOST, ...platforms].find((platform) => !(platform in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
+execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: root, stdio: 'inherit'})
 fs.mkdirSync(path.join(root, 'release'), {recursive: true})
 if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab')
 for (const platform of platforms) await build(platform, binaryName(platform))

@@ -3,7 +3,7 @@ import type {Metafile} from 'esbuild'
 import {version as jqVersion} from 'jq-wasm/inline'
 import fs from 'node:fs'
 
-import {bundle} from '../../scripts/build/bundle.mjs'
+import {builtMetafile} from '../../scripts/build/stamp.mjs'
 import {noticesOf, standaloneNotices} from '../../scripts/build/notices.mjs'
 import {sbomOf, standaloneSbom} from '../../scripts/build/sbom.mjs'
 
@@ -81,11 +81,10 @@ function staticClosure({outputs}: Metafile, entries: readonly string[]): Closure
 }
 
 describe('start-up', () => {
-  // Bundles every command; a busy machine takes its time.
   let metafile: Metafile
 
-  before(async () => {
-    metafile = await bundle('dist', {write: false})
+  before(() => {
+    metafile = builtMetafile('.')
   })
 
   for (const {entries, name} of STARTS) {

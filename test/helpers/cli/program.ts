@@ -1,6 +1,7 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+
+import {isBuilt} from '../../../scripts/build/stamp.mjs'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -10,24 +11,16 @@ const STANDALONE = process.env['STANDALONE']
 /** The executable that runs the program in a child process. */
 export const RUNTIME = STANDALONE ?? process.execPath
 
-/** The first argument of `RUNTIME`. Uses the build, which starts 20 times faster, unless a source file is newer. */
+/** The first argument of `RUNTIME`. Uses the build, which starts 20 times faster, unless it is stale. */
 export const PROGRAM = STANDALONE
   ? '/$bunfs/root/bin/run.js'
-  : path.join(ROOT, isBuilt() ? 'bin/run.js' : 'bin/dev.mjs')
+  : path.join(ROOT, isBuilt(ROOT) ? 'bin/run.js' : 'bin/dev.mjs')
 
 /** The program as a file that a shell can start. */
 export const EXECUTABLE = STANDALONE ?? PROGRAM
 
 /** The shell command that runs the program. */
 export const HOMELAB = [RUNTIME, PROGRAM].map((word) => `"${word.replaceAll('$', String.raw`\$`)}"`).join(' ')
-
-function isBuilt(): boolean {
-  const built = fs.statSync(path.join(ROOT, 'dist/cli/main.cjs'), {throwIfNoEntry: false})?.mtimeMs ?? 0
-  const sources = fs
-    .readdirSync(path.join(ROOT, 'src'), {recursive: true, encoding: 'utf8'})
-    .map((name) => path.join(ROOT, 'src', name))
-  return [path.join(ROOT, 'package.json'), ...sources].every((file) => fs.statSync(file).mtimeMs < built)
-}
 
 /** A time zone in which it is about noon now, so that nothing that a daemon does at night happens during a test. */
 export const NOON = `Etc/GMT${new Date().getUTCHours() < 12 ? '' : '+'}${new Date().getUTCHours() - 12}`

@@ -8,7 +8,7 @@ import {expect} from 'chai'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {ConfigFolder} from './config-folder.js'
-import {HOMELAB} from './program.js'
+import {HOMELAB, SHARED_CACHE} from './program.js'
 
 const SCRIPTS = fileURLToPath(new URL('../../../docs/examples/scripts', import.meta.url))
 
@@ -42,6 +42,7 @@ export class ExampleScripts {
       cwd: this.home.path,
       env: {
         ...this.cluster.env,
+        ...SHARED_CACHE,
         HOME: this.home.path,
         HOMELAB_POLL_INTERVAL: '10ms',
         PATH: `${this.home.path}/bin:${process.env['PATH']}`,

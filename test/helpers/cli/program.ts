@@ -22,5 +22,8 @@ export const EXECUTABLE = STANDALONE ?? PROGRAM
 /** The shell command that runs the program. */
 export const HOMELAB = [RUNTIME, PROGRAM].map((word) => `"${word.replaceAll('$', String.raw`\$`)}"`).join(' ')
 
+/** Lets child processes share their compiled code. Not for the autopilot, which also caches its data there. */
+export const SHARED_CACHE = {HOMELAB_CACHE_DIR: path.join(ROOT, 'node_modules/.cache/homelab-tests')}
+
 /** A time zone in which it is about noon now, so that nothing that a daemon does at night happens during a test. */
 export const NOON = `Etc/GMT${new Date().getUTCHours() < 12 ? '' : '+'}${new Date().getUTCHours() - 12}`

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {PROGRAM, RUNTIME} from './program.js'
+import {PROGRAM, RUNTIME, SHARED_CACHE} from './program.js'
 
 export interface ProcessOutcome {
   readonly stdout: string
@@ -20,7 +20,7 @@ export async function runProcess(
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-process-'))
   const child = spawn(RUNTIME, [PROGRAM, ...argv], {
     cwd: cwd ?? home,
-    env: {PATH: process.env.PATH, HOME: home, HOMELAB_CONFIG_DIR: home, ...env},
+    env: {PATH: process.env.PATH, HOME: home, HOMELAB_CONFIG_DIR: home, ...SHARED_CACHE, ...env},
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const texts = {stdout: '', stderr: ''}

@@ -19,7 +19,6 @@ describe('requests about nodes', () => {
         nodes.updates('pve1'),
         nodes.refreshUpdates('pve1'),
         nodes.certificates('pve1'),
-        nodes.fingerprints(),
         nodes.servedCertificate('pve1'),
         nodes.packageSources('pve1'),
         nodes.enableRepository('pve1', 'no-subscription'),

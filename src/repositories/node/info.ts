@@ -138,13 +138,6 @@ export class NodeInfoRepository extends Repository {
     )
   }
 
-  /** The fingerprint of each node's API certificate, by node. `GET /nodes` */
-  fingerprints(): ResultAsync<ReadonlyMap<string, string | undefined>, Failure> {
-    return requestRows('list the nodes', () => this.api.nodes.$get()).map(
-      (rows) => new Map(rows.map((row) => [asText(row.node) ?? '', asText(row.ssl_fingerprint)])),
-    )
-  }
-
   /** The certificate of the node's API as PEM, or an empty string. pveproxy prefers a custom one to the node's own. */
   servedCertificate(node: string): ResultAsync<string, Failure> {
     return requestRows(`read the certificate of node ${node}`, () => this.at(node).certificates.info.$get()).map(

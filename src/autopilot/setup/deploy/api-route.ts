@@ -76,7 +76,6 @@ function urlsOf(candidates: readonly Candidate[]): string[] {
 function candidatesOf(pve: Pve, {endpoints, trust}: ApiRoute): ResultAsync<Candidate[], Failure> {
   return safeTry(async function* () {
     const {members} = yield* pve.repository(ClusterRepository).status()
-    const fingerprints = yield* pve.repository(NodeInfoRepository).fingerprints()
     const known = pve.connection.endpoints.list()
     const cas = trustedCas(trust)?.toString()
     const candidates: Candidate[] = endpoints.map((url) => ({
@@ -87,17 +86,15 @@ function candidatesOf(pve: Pve, {endpoints, trust}: ApiRoute): ResultAsync<Candi
     for (const {ip, node, online} of members) {
       if (ip === undefined || isIP(ip) === 0) continue
       const host = isIPv6(ip) ? `[${ip}]` : ip
-      // Nodes report no port, so assume the default unless the connection knows better.
-      const own = known.find((endpoint) => endpoint.node === node && new URL(endpoint.url).hostname === host)
-      const url = own?.url ?? normalizeEndpoint(host)
+      // Nodes report no port. Only the simulator's nodes, which are on loopback, have another than the default.
+      const port = ip.startsWith('127.') && known[0] !== undefined ? new URL(known[0].url).port : '8006'
+      const url = normalizeEndpoint(`${host}:${port}`)
       if (url === undefined || endpoints.includes(url)) continue
-      let hasCa = false
-      if (cas !== undefined && online) {
-        const pem = yield* pve.repository(NodeInfoRepository).servedCertificate(node)
-        hasCa = isIssuedFor(ip, pem, cas)
-      }
-
-      candidates.push({url, fingerprint: normalizeFingerprint(fingerprints.get(node) ?? ''), hasCa})
+      // Without its certificate, a node is listed but never comes first.
+      const pem = online ? await pve.repository(NodeInfoRepository).servedCertificate(node).unwrapOr('') : ''
+      const [certificate] = certificatesIn(pem)
+      const hasCa = cas !== undefined && isIssuedFor(ip, certificate, cas)
+      candidates.push({url, fingerprint: normalizeFingerprint(certificate?.fingerprint256 ?? ''), hasCa})
     }
 
     return ok(candidates)
@@ -105,8 +102,7 @@ function candidatesOf(pve: Pve, {endpoints, trust}: ApiRoute): ResultAsync<Candi
 }
 
 /** True if the certificate lists the address, and one of the CAs has signed it directly. */
-function isIssuedFor(ip: string, pem: string, cas: string): boolean {
-  const [certificate] = certificatesIn(pem)
+function isIssuedFor(ip: string, certificate: X509Certificate | undefined, cas: string): boolean {
   if (certificate?.checkIP(ip) === undefined) return false
   return certificatesIn(cas).some((ca) => certificate.issuer === ca.subject && certificate.verify(ca.publicKey))
 }

@@ -28,7 +28,7 @@ export async function runDemo(steps, fixture) {
   // Ctrl-C also reaches the running command. This process stays to clean up.
   process.on('SIGINT', () => (isInterrupted = true))
   try {
-      execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: inRepository(''), stdio: 'inherit'})
+    execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: inRepository(''), stdio: 'inherit'})
     print('# This demo runs on a simulated Proxmox VE cluster and leaves nothing behind.')
     if (fixture) await capture(`simulator start --name demo --fixture ${fixture} --speed 40 --quiet`)
     await steps()

@@ -135,7 +135,7 @@ function timeText(time: string, {nowMs, width}: Screen): string {
   return width === undefined ? asTime(time) : `${asRelativeTime(time, nowMs)} (${asTime(time)})`
 }
 
-function joined(...facts: Fact[]): string {
+function joined(...facts: (0 | false | string | undefined)[]): string {
   return facts.filter(Boolean).join(', ')
 }
 

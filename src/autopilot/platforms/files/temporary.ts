@@ -73,6 +73,7 @@ export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' |
     const isRunOver = run !== undefined && state.runs(1, run).length > 0 && !state.activeRuns().has(run)
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
     const folder = path.join(TEMPORARY, name)
+    // eslint-disable-next-line no-restricted-globals -- os.userInfo() throws for a user without a passwd entry
     const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === process.geteuid?.()
     // Ignore errors, because files that a plugin wrote as another user cannot be deleted.
     if (isOurs) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})

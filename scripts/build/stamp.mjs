@@ -31,11 +31,11 @@ function hashOf(root, names) {
 
 /** Identifies the sources, the build scripts, the versions of the libraries, and Node. */
 export function inputsOf(root) {
-  return [process.version, process.arch, hashOf(root, INPUTS)].join(' ')
+  return [process.version, process.platform, process.arch, hashOf(root, INPUTS)].join(' ')
 }
 
 /**
- * Records a build. If an input changed during the build, the record never matches.
+ * Records a build. If a source changed during the build, the record never matches.
  * @param stage the folder that has the outputs, before they move to `root`
  * @param inputs the result of `inputsOf` from before the build
  */

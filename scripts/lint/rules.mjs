@@ -60,7 +60,7 @@ export function importsOf(file) {
   let imports = graph.get(file)
   if (!imports) {
     const text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
-    imports = [...text.matchAll(/(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+\.js)'/g)].map((match) =>
+    imports = [...text.matchAll(/(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+\.[cm]?js)'/g)].map((match) =>
       sourceOf(file, match[1]),
     )
     graph.set(file, imports)

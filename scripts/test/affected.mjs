@@ -29,6 +29,11 @@ function isNamedAfter(test, source) {
   return subject === source.replace(/\.tsx?$/, '') || subject === path.posix.dirname(source)
 }
 
+/** Commands have no unit tests. One test compares the flags and columns of all of them with a recording. */
+function isCommandTest(test, source) {
+  return source.startsWith('src/commands/') && test === 'test/integration/cli/every-command.test.ts'
+}
+
 /**
  * Returns the `dependents`, which are the changed files and all that import them, also indirectly, and the `tests`.
  * Those are the changed tests that need only Node, and the quick tests that import a changed file or have its name.
@@ -41,7 +46,7 @@ export function affectedBy(changed) {
   const belongsTo = (test, file) => test === file || isNamedAfter(test, file) || importers.get(file)?.includes(test)
   const quick = filesOf('quick').filter((test) => changed.some((file) => belongsTo(test, file)))
   const others = [...filesOf('project'), ...filesOf('integration')].filter((test) =>
-    changed.some((file) => test === file || isNamedAfter(test, file)),
+    changed.some((file) => test === file || isNamedAfter(test, file) || isCommandTest(test, file)),
   )
   return {dependents: [...dependents], tests: [...quick, ...others]}
 }

@@ -64,7 +64,7 @@ lint('discarded results', ['scripts/lint/discarded-results.mjs'], sources)
 // Unit and contract tests load the sources.
 if (tests.some((test) => !/^test\/(?:contract|unit)\//.test(test))) run('build', 'scripts/build/build.mjs')
 if (tests.length > 0) run('tests', 'node_modules/mocha/bin/mocha.js', ['--reporter=dot', ...tests])
-else console.log('No quick test belongs to these files.')
+else console.log('No quick test belongs to these files. For more: npm run lint, npm test, npm run test:integration')
 
 if (failed.length > 0) {
   console.error(`ERROR: these steps failed: ${failed.join(', ')}`)

@@ -10,6 +10,12 @@ describe('the files that npm run check selects', () => {
     expect(tests).not.to.include('test/unit/domain/text/size.test.ts')
   })
 
+  it('a command selects the test of all commands', () => {
+    expect(affectedBy(['src/commands/proxmox/pool/list.ts']).tests).to.include(
+      'test/integration/cli/every-command.test.ts',
+    )
+  })
+
   it('a changed test selects itself, unless it needs real programs', () => {
     const test = 'test/integration/cli/help.test.ts'
     expect(affectedBy([test, 'test/system/fire.test.ts', 'README.md']).tests).to.deep.equal([test])

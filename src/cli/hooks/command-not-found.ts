@@ -156,7 +156,8 @@ class CommandTree {
 
   /** True for a command of another topic, e.g. `download`. */
   #isVerb(word = ''): boolean {
-    return COMMAND_WORDS.has(word) || [...this.#commands.keys()].some((id) => id.endsWith(` ${word}`))
+    const ids = [...this.#commands.keys()].filter((id) => !id.startsWith('help '))
+    return COMMAND_WORDS.has(word) || ids.some((id) => id.endsWith(` ${word}`))
   }
 
   #exists(path: Path): boolean {

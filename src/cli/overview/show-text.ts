@@ -71,7 +71,7 @@ function stateFields(guest: ShownGuest): Field[] {
 
 function usageFields({cpus, cpuUsage, fileSystems = [], memoryBytes, memoryUsedBytes, status}: ShownGuest): Field[] {
   const isRunning = status === 'running'
-  const fullestFirst = fileSystems.toSorted((a, b) => b.usedShare - a.usedShare)
+  const fullestFirst = fileSystems.toSorted((a, b) => Math.round(b.usedShare * 100) - Math.round(a.usedShare * 100))
   const usage = fullestFirst.map(
     ({mountpoint, totalBytes, usedBytes}) => `${asShareOf(usedBytes, totalBytes)} on ${mountpoint}`,
   )

@@ -17,6 +17,6 @@ await runDemo(async () => {
   print('$ homelab proxmox task wait "$task"')
   await finished(start(`proxmox task wait ${task}`))
 
-  await homelab('proxmox backup audit git proxy', [10])
+  await homelab('proxmox backup audit proxy', [10])
   show('Next steps', NEXT_STEPS)
 }, 'demo-backups')

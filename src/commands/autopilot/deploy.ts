@@ -97,10 +97,10 @@ export default class AutopilotDeploy extends AutopilotCommand {
       plan.text,
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
       `${settings.file} with the secrets that it refers to`,
-      sshPlan(settings, needs, granted).join('\n'),
     ]
     if (timezone !== undefined)
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
+    steps.push(sshPlan(settings, needs, granted).join('\n'))
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
     for (const step of steps) this.note(step)
     await confirm(this, 'Install the autopilot there?', flags)

@@ -145,8 +145,7 @@ describeAsRoot('Backups of busy databases', function () {
     fs.chownSync(docker.at('bank/postgres'), 1234, 1234)
     fs.writeFileSync(docker.at('bank/passwd'), 'owner:x:1234:1234::/:/bin/sh\n')
     fs.writeFileSync(docker.at('bank/compose.yaml'), JSON.stringify(project))
-    const up = 'if docker compose version; then docker compose up -d; else docker-compose up -d; fi'
-    docker.run('sh', '-c', `cd "$0" && ${up}`, docker.at('bank'))
+    docker.compose(docker.at('bank'), 'up', '--detach')
   }
 
   before(async () => {

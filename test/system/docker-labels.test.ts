@@ -12,11 +12,9 @@ import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {kindOf} from '../../src/autopilot/platforms/service-kinds.js'
 import type {Failure} from '../../src/domain/failure.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {COMPOSE, describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 import {probe} from '../helpers/autopilot/probe.js'
-
-const COMPOSE = 'if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi'
 
 async function succeeded<T>(work: PromiseLike<Result<T, Failure>>): Promise<T> {
   const result = await work
@@ -53,7 +51,7 @@ describeAsRoot('Docker applications as they were started', () => {
     ...more,
   })
   const compose = (folder: string, words: string, variables: readonly string[] = []): string =>
-    docker.run('env', ...variables, 'sh', '-c', `cd "$0" && ${COMPOSE}`, folder, ...words.split(' '))
+    docker.run('env', ...variables, 'sh', '-c', COMPOSE, folder, ...words.split(' '))
   const run = (name: string, ...options: readonly string[]): string =>
     docker.run(
       'docker',

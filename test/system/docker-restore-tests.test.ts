@@ -13,7 +13,6 @@ import {probe} from '../helpers/autopilot/probe.js'
 
 const RUN = '20260131-033000-aaaa'
 const STAY = 'trap "exit 0" TERM; /busybox sleep 1000 & wait'
-const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 
 describeAsRoot('Docker services', () => {
   const docker = new TestDocker()
@@ -51,7 +50,7 @@ describeAsRoot('Docker services', () => {
     lab.service = dockerService({compose: lab.source})
   }
 
-  const compose = (...args: readonly string[]) => docker.run('sh', '-c', COMPOSE, lab.source, ...args)
+  const compose = (...args: readonly string[]) => docker.compose(lab.source, ...args)
   const run = (...args: readonly string[]) => docker.run('docker', 'run', '--network=none', ...args)
 
   /** Tests the newest backup, and returns the outcome without its duration. */

@@ -11,15 +11,13 @@ import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {quickenKeys} from '../helpers/backup/quick-key.js'
 
-const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 const SLEEP = 'exec /busybox sleep 1000'
 const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}
 
 describeAsRoot('restores of Docker services in place', () => {
   const daemon = new TestDocker()
   const docker = (...args: readonly string[]): string => daemon.run('docker', ...args).trim()
-  const compose = (folder: string, ...args: readonly string[]): string =>
-    daemon.run('sh', '-c', COMPOSE, folder, ...args)
+  const compose = (folder: string, ...args: readonly string[]): string => daemon.compose(folder, ...args)
   const field = (container: string, name: string): string => docker('inspect', '--format', `{{${name}}}`, container)
   const inside = (container: string, script: string): string =>
     docker('exec', container, '/busybox', 'sh', '-c', script)

@@ -39,14 +39,7 @@ describeAsRoot('Compose projects', () => {
   const docker = new TestDocker()
   const programs = new Programs(docker.environment)
   const autopilot = new StubAutopilot({programs})
-  const compose = (folder: string, ...args: readonly string[]) =>
-    docker.run(
-      'sh',
-      '-c',
-      'cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi',
-      folder,
-      ...args,
-    )
+  const compose = (folder: string, ...args: readonly string[]) => docker.compose(folder, ...args)
 
   before(() => docker.start())
   after(() => docker.stop())
@@ -148,24 +141,6 @@ describeAsRoot('Compose projects', () => {
       ].sort(),
     )
     expect(fs.readFileSync(path.join(target, folder, 'dump'), 'utf8')).to.equal('1\n1\n')
-  })
-
-  it('a backup lists an image that came from no registry as not backed up, without a finding', async () => {
-    docker.publish('pulled', release('1'))
-    docker.run('docker', 'import', docker.at('root.tar'), 'loaded')
-    const folder = project('images', {pulled: {image: docker.image('pulled')}})
-    compose(folder, 'up', '--detach')
-    lab.service = configured({name: 'images', compose: folder}).service
-    await starts(folder, 1)
-    expect(await succeeded(lab.backUp())).not.to.have.property('leftOut')
-    const loaded = {image: 'loaded', network_mode: 'none', stop_signal: 'SIGKILL', command: '/busybox sleep 1000'}
-    const file = path.join(folder, 'docker-compose.yml')
-    const definition = JSON.parse(fs.readFileSync(file, 'utf8'))
-    fs.writeFileSync(file, JSON.stringify({...definition, services: {...definition.services, loaded}}))
-    compose(folder, 'up', '--detach')
-    const made = await succeeded(lab.backUp())
-    expect(made.leftOut?.map(({name}) => name)).to.deep.equal(['image loaded'])
-    expect(made).not.to.have.property('findings')
   })
 
   describe('updates', () => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {safeTry, type ResultAsync} from 'neverthrow'
+import {safeTry, type ResultAsync, type Result} from 'neverthrow'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
 import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
@@ -53,15 +53,15 @@ export function labelOf(variant: number): Label {
 }
 
 /** Returns the value of a result, and throws its failure otherwise. */
-export async function succeeded<T>(result: ResultAsync<T, Failure>): Promise<T> {
-  return result.match(
+export async function succeeded<T>(result: PromiseLike<Result<T, Failure>>): Promise<T> {
+  return (await result).match(
     (value) => value,
     ({kind, message}) => expect.fail(`${kind}: ${message}`),
   )
 }
 
-export async function failed(result: ResultAsync<unknown, Failure>): Promise<Failure> {
-  return result.match(
+export async function failed(result: PromiseLike<Result<unknown, Failure>>): Promise<Failure> {
+  return (await result).match(
     () => expect.fail('expected a failure'),
     (failure) => failure,
   )

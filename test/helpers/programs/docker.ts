@@ -6,8 +6,20 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Suite} from 'mocha'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {fileURLToPath} from 'node:url'
 import {removeFolder} from '../files/remove-folder.js'
 import {freePort} from '../network/free-port.js'
+
+/** Where scripts/test/install-programs.mjs unpacks the current programs. */
+const CACHE = fileURLToPath(new URL('../../../node_modules/.cache', import.meta.url))
+const CURRENT_DOCKER = `${CACHE}/docker`
+const CURRENT_PLUGINS = [
+  `${CACHE}/compose/bin/docker-compose`,
+  `${CURRENT_DOCKER}/libexec/docker/cli-plugins/docker-buildx`,
+]
+
+/** Shell script that runs Compose in the folder `$0`. */
+export const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 
 /** A test that is skipped fails the whole run. */
 export const describeAsRoot = (name: string, tests: (this: Suite) => void): void => {
@@ -27,32 +39,35 @@ export interface TestImage {
 /** A Docker daemon and a registry of their own, in a temporary folder. */
 export class TestDocker {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-docker-'))
-  readonly environment = {
-    ...process.env,
-    PATH: `${process.env.PATH}:/usr/sbin`,
-    DOCKER_HOST: `unix://${this.at('socket')}`,
-    DOCKER_CONFIG: this.at('config'),
-  }
+  readonly environment
+  /** False on the classic image store, which is also the fallback if there is no current Docker. */
+  readonly usesContainerd: boolean
   #daemon: ChildProcess | undefined
   #registry: ChildProcess | undefined
   #port = 0
+
+  /** @param generation `classic` takes the machine's own Docker and Compose, with the classic image store */
+  constructor(private readonly generation: 'classic' | 'current' = 'current') {
+    this.usesContainerd = generation === 'current' && fs.existsSync(CURRENT_DOCKER)
+    const currentPath = this.usesContainerd ? `${CURRENT_DOCKER}/bin:${CURRENT_DOCKER}/sbin:` : ''
+    this.environment = {
+      ...process.env,
+      PATH: `${currentPath}${process.env.PATH}:/usr/sbin`,
+      DOCKER_HOST: `unix://${this.at('socket')}`,
+      DOCKER_CONFIG: this.at('config'),
+    }
+  }
 
   at(name: string): string {
     return path.join(this.folder, name)
   }
 
-  /**
-   * With `COMPOSE_PLUGIN=FILE`, `docker compose` is this program.
-   * @param launcher a command that runs the daemon, for example in another mount namespace
-   */
+  /** @param launcher a command that runs the daemon, for example in another mount namespace */
   async start([launcher, ...words]: readonly [string, ...string[]] = ['env']): Promise<void> {
-    const plugin = process.env['COMPOSE_PLUGIN']
-    if (plugin !== undefined) {
-      fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
-      fs.symlinkSync(plugin, this.at('config/cli-plugins/docker-compose'))
-    }
+    if (this.generation === 'current') this.#linkPlugins()
 
-    const options = ['--iptables=false', '--ip6tables=false', '--bridge=none', '--storage-driver=vfs']
+    const store = this.usesContainerd ? '--feature=containerd-snapshotter' : '--storage-driver=vfs'
+    const options = ['--iptables=false', '--ip6tables=false', '--bridge=none', store]
     const places = ['data-root', 'exec-root', 'pidfile'].map((name) => `--${name}=${this.at(name)}`)
     const log = fs.openSync(this.at('log'), 'a')
     const stdio = ['ignore', log, log] as const
@@ -99,6 +114,10 @@ export class TestDocker {
     return execFileSync(command, args, {encoding: 'utf8', env: this.environment, stdio: ['ignore', 'pipe', 'pipe']})
   }
 
+  compose(folder: string, ...args: readonly string[]): string {
+    return this.run('sh', '-c', COMPOSE, folder, ...args)
+  }
+
   /** The name of an image in the registry, for Compose files. */
   image(name: string): string {
     return `127.0.0.1:${this.#port}/${name}`
@@ -127,6 +146,17 @@ export class TestDocker {
   /** Deletes an image from the registry. */
   withdraw(name: string): void {
     fs.rmSync(this.at(`registry/docker/registry/v2/repositories/${name}`), {recursive: true, maxRetries: 10})
+  }
+
+  #linkPlugins(): void {
+    if (!this.usesContainerd) process.stderr.write("There is no current Docker, so this test uses the machine's.\n")
+
+    fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
+    for (const plugin of CURRENT_PLUGINS) {
+      const name = path.basename(plugin)
+      if (fs.existsSync(plugin)) fs.symlinkSync(plugin, this.at(`config/cli-plugins/${name}`))
+      else process.stderr.write(`There is no current ${name}, so this test uses the machine's.\n`)
+    }
   }
 
   /** busybox, with its libraries where it is not static. */

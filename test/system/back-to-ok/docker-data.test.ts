@@ -12,7 +12,6 @@ import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 
-const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 const REMOVE_ALL = 'docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm'
 const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}
 
@@ -51,7 +50,7 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
 
   function up(services: object): void {
     declare(services)
-    daemon.run('sh', '-c', COMPOSE, site.at('photos'), 'up', '--detach', '--remove-orphans')
+    daemon.compose(site.at('photos'), 'up', '--detach', '--remove-orphans')
   }
 
   async function startDatabase(volume?: string): Promise<void> {

@@ -23,7 +23,7 @@ describeAsRoot('outages of Docker', function () {
     const image = docker.image('app')
     site.write('photos/compose.yaml', JSON.stringify({services: {app: {image, network_mode: 'none'}}}))
     site.write('wiki/page', 'text')
-    docker.run('docker-compose', '--file', site.at('photos/compose.yaml'), 'up', '--detach')
+    docker.compose(site.at('photos'), 'up', '--detach')
     docker.run('docker', 'run', '--detach', '--name=wiki', '--network=none', `--volume=${site.at('wiki')}:/data`, image)
     const {DOCKER_CONFIG, DOCKER_HOST, PATH} = docker.environment
     Object.assign(site.env, {DOCKER_CONFIG, DOCKER_HOST, PATH})

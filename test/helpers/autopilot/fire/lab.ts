@@ -14,7 +14,6 @@ import {configureOldCluster, NEW_NODE, OLD_CLUSTER} from './clusters.js'
 import {writeScript} from './node-archives.js'
 import {Site} from './site.js'
 
-const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 /** Prints the type, mode, owner and link target of everything in a folder, and the time and checksum of each file. */
 const LIST_FILES = String.raw`cd "$0" && { find . -printf '%p %y %m %U %l\n'; find . -type f -printf '%p %Ts\n' -exec sha256sum {} +; } | sort`
 
@@ -125,7 +124,7 @@ export class FireLab {
     }
     write(this.at('srv/shop/compose.yaml'), JSON.stringify({services: {db}, volumes: {db: {}}}))
     write(this.at('srv/shop/.env'), 'PASSWORD=hunter2\n')
-    this.docker.run('sh', '-c', COMPOSE, this.at('srv/shop'), 'up', '--detach')
+    this.docker.compose(this.at('srv/shop'), 'up', '--detach')
     await waitInContainer(this.docker, 'db', 'pg_isready')
     this.#sql('CREATE TABLE orders AS SELECT id, md5(random()::text) FROM generate_series(1, 1000) AS id')
   }

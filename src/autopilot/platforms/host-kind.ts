@@ -1,4 +1,5 @@
 import type {Result, ResultAsync} from 'neverthrow'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Clock} from '../../domain/time/clock.js'
 import type {Plugin} from '../core/programs/plugin.js'
@@ -46,7 +47,7 @@ export interface HostSetup {
   readonly clock: Clock
   readonly signal: AbortSignal
   esxiLogin(target: string): ResultAsync<EsxiLogin, Failure>
-  warn(text: string): Promise<unknown>
+  warn(text: Prose): Promise<unknown>
 }
 
 /**

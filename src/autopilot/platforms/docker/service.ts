@@ -6,6 +6,7 @@ import {containerCheck} from './container-check.js'
 import {readApplication} from './application.js'
 import {applicationPaths} from './compose/files.js'
 import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
+import {blamePodman, IS_PODMAN} from './podman.js'
 import {applicationActivity, startApplication, stopApplication} from './power.js'
 import {optional} from '../../../domain/described.js'
 import {path} from '../../core/settings/fields.js'
@@ -62,7 +63,7 @@ export const compose: ServiceKind = {
     container === undefined ? {type: 'compose', path: composePath, ...defined({project})} : containerCheck(container),
   ],
   finder: {
-    script: 'if docker ps --quiet >/dev/null 2>&1; then echo docker daemon; fi',
+    script: `if docker ps --quiet >/dev/null 2>&1 && ! ${IS_PODMAN}; then echo docker daemon; fi`,
     read: (_place, host, programs) =>
       discoverApplications(host, programs).map((found) => found.map((application) => toService(application))),
   },
@@ -73,6 +74,7 @@ export const compose: ServiceKind = {
     paths: async (service, programs) =>
       new ResultAsync(readApplication(service, programs))
         .andThen((application) => applicationPaths(application, service, programs))
+        .orElse((failed) => blamePodman(failed, service.host, programs))
         .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
     async warnings(service, programs) {
       const unreadable = (await readApplication(service, programs)).unwrapOr(undefined)?.unreadable

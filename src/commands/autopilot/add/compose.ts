@@ -12,6 +12,7 @@ import {
 import {proposeDatabases} from '../../../autopilot/setup/init/databases.js'
 import {databaseLines} from '../../../autopilot/cli/output/databases.js'
 import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
+import {refusePodman} from '../../../autopilot/platforms/docker/podman.js'
 import {hostOf} from '../../../autopilot/core/programs/program.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Choice, Question} from '../../../cli/terminal/questions.js'
@@ -70,6 +71,8 @@ export default class AutopilotAddCompose extends AddServiceCommand {
   private async needsPause(addition: Addition): Promise<boolean> {
     const {programs, settings} = await this.openWith(await this.settingsWith(addition), 'read')
     const service = settings.services.find(({name}) => name === addition.name)!
+    await this.unwrap(refusePodman(service.host, programs))
+
     this.progress.start(`find the databases of ${service.name}`)
     const proposal = await proposeDatabases(service, programs)
     this.progress.stop()

@@ -5,6 +5,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {defined} from '../../../../domain/defined.js'
 import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
 import type {Container} from '../compose/types.js'
+import {blamePodman} from '../podman.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {Component} from '../../../core/settings/component.js'
@@ -41,12 +42,14 @@ export function describeApplication(
   service: DockerService,
   programs: Programs,
 ): ResultAsync<ReadonlyMap<string, string>, Failure> {
-  return currentRecord(service, programs).andThen((record) => {
-    const text = sortedJson(record)
-    // Validate the application's metadata at backup time. Otherwise a problem would go unnoticed until a restore
-    // rejects it.
-    return parseRecord(text).map(() => new Map([[RECORD_FILE, text]]))
-  })
+  return currentRecord(service, programs)
+    .andThen((record) => {
+      const text = sortedJson(record)
+      // Validate the application's metadata at backup time. Otherwise a problem would go unnoticed until a restore
+      // rejects it.
+      return parseRecord(text).map(() => new Map([[RECORD_FILE, text]]))
+    })
+    .orElse((failed) => blamePodman(failed, service.host, programs))
 }
 
 /** Describes an application as it is now. Fails with `not-found` if it does not exist. */

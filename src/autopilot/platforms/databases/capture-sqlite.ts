@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {containerShell, withScratchContainer, writableMounts, writersOf} from './containers.js'
+import {containerShell, readImage, withScratchContainer, writableMounts, writersOf} from './containers.js'
 import type {Database} from './engine.js'
 import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
@@ -121,7 +121,8 @@ function withSqliteTool<T>(
     const [writer] = (await hasSqliteTool(host)) ? [] : yield* writersOf(path, host)
     if (writer === undefined) return use(host, path)
     const mounts = new Map([writer.source, work].map((mounted) => [mounted, mounted]))
-    const inContainer = withScratchContainer({key: work, image: writer.image, mounts}, host, (id) =>
+    const image = await readImage(writer, host)
+    const inContainer = withScratchContainer({key: work, image: image.id, mounts}, host, (id) =>
       use(containerShell(host, id, '0:0', path), path),
     )
     // Fall back to the host's SQLite tools if the container attempt fails, because the image may not even have a shell.

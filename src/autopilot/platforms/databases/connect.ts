@@ -2,14 +2,13 @@ import {randomUUID} from 'node:crypto'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {containerShell, withScratchContainer, type Writer} from './containers.js'
+import {containerShell, readImage, withScratchContainer, type Writer} from './containers.js'
 import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 
 /** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
-const DIGEST = `docker image inspect --format '{{range .RepoDigests}}{{println .}}{{end}}' -- "$1" | head -n 1`
 
 /** A connection to a database server, together with the server details that a restore needs, such as its container. */
 export interface Session extends Pick<StoredDump, 'container' | 'user'> {
@@ -44,10 +43,8 @@ export function withSession<T>(
       .andThen((connection) => use({connection, container: {image}})),
   )
 
-  function inContainer(
-    {id, image: imageId, name: containerName}: Writer,
-    inside: string,
-  ): ResultAsync<Session, Failure> {
+  function inContainer(writer: Writer, inside: string): ResultAsync<Session, Failure> {
+    const {id, name: containerName} = writer
     return safeTry(async function* () {
       const asRoot = containerShell(host, id, '0:0', inside)
       // Also try as the container's default user. If the container drops Linux capabilities, root may be denied access
@@ -56,7 +53,7 @@ export function withSession<T>(
       const printed = yield* firstSuccess([asRoot, asDefault].map((shell) => () => shell.run(OWNER, {args: [inside]})))
       const user = userOf(printed)
       const connection = yield* connectWith([containerShell(host, id, user, inside), asRoot])
-      const digest = (await host.run(DIGEST, {args: [imageId]}).unwrapOr('')).trim() || undefined
+      const {digest, id: imageId} = await readImage(writer, host)
       return ok({connection, containerName, user, container: {image: imageId, path: inside, ...defined({digest})}})
     })
   }

@@ -5,7 +5,7 @@ import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import {parseDockerJson} from '../docker/containers.js'
+import {inspectContainers, parseDockerJson} from '../docker/containers.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {failureOfProgram} from '../../core/programs/program.js'
 import {Shell, watchOutput} from './shell.js'
@@ -48,7 +48,7 @@ const runningSchema = z.array(
 export interface Writer {
   readonly id: string
   readonly name: string
-  /** Image ID. */
+  /** The ID of the image that the container was created from. To run that image, use `readImage`. */
   readonly image: string
   readonly isPaused: boolean
   /** True if Docker removes the container when it stops. */
@@ -63,6 +63,16 @@ interface Mount {
   readonly container: Omit<Writer, 'path' | 'source'>
   readonly Source: string
   readonly Destination: string
+}
+
+/** Returns the current ID of a container's image, which a rebuild can change, and a reference for pulling it. */
+export async function readImage(
+  writer: Writer,
+  {host, programs}: Shell,
+): Promise<{id: string; digest: string | undefined}> {
+  const inspected = await inspectContainers([`id=${writer.id}`], host, programs)
+  const [container] = inspected.unwrapOr([])
+  return {id: container?.image ?? writer.image, digest: container?.imageSource?.digests[0]}
 }
 
 /** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */

@@ -7,7 +7,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
-import {removeScratchContainer, writersOf} from './containers.js'
+import {readImage, removeScratchContainer, writersOf} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
@@ -194,7 +194,8 @@ function trustedContainer(
 ): ResultAsync<StoredDump['container'], Failure> {
   return safeTry(async function* () {
     const mounting = declaredImage === undefined ? yield* writersOf(directory, host, true) : []
-    const image = declaredImage ?? mounting.find(({path}) => path !== undefined && path === stored.path)?.image
+    const server = mounting.find(({path}) => path !== undefined && path === stored.path)
+    const image = server === undefined ? declaredImage : (await readImage(server, host)).id
     if (image !== undefined) return ok({image, ...defined({path: stored.path})})
     return fail('refused', 'the backup asks for a container, but no container on the host uses this database', {
       hint: `Create the database's container, or set "image" for this path under "databases" in the config file. The backup names the image ${stored.digest ?? stored.image}`,

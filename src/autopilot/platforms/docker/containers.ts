@@ -1,9 +1,10 @@
-import {ok, safeTry, type Result} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {Container} from './compose/types.js'
+import {identifyImage, inspectedImageSchema, type InspectedImage} from './image-identity.js'
 import {finishedJobs} from './one-shot.js'
 
 /** Prefix of the labels that Compose sets. */
@@ -15,6 +16,9 @@ const containersSchema = z.array(
     Id: z.string(),
     Name: z.string(),
     Image: z.string(),
+    ImageManifestDescriptor: z.nullish(
+      z.object({digest: z.string(), platform: z.nullish(z.object({os: z.string(), architecture: z.string()}))}),
+    ),
     State: z.object({
       Status: z.string(),
       ExitCode: z.int(),
@@ -39,8 +43,6 @@ const containersSchema = z.array(
 type Labels = Container['labels']
 type Inspected = z.infer<typeof containersSchema>[number]
 
-const imagesSchema = z.array(z.object({Id: z.string(), Config: z.nullish(z.object({Labels: labelsSchema}))}))
-
 /**
  * Shell script that inspects all matching containers. It retries if a container is removed between `docker ps` and
  * `docker inspect`.
@@ -53,10 +55,7 @@ while [ -n "$ids" ]; do
   ids=$(docker ps --all --quiet --no-trunc "$@") && [ "$ids" != "$before" ] || exit 1
 done
 echo '[]'`
-/**
- * Shell script that inspects images and ignores missing ones, because the image of a stopped container can be
- * force-deleted.
- */
+/** Shell script that inspects images and ignores missing ones, because a container can outlive its image. */
 const INSPECT_IMAGES = `docker image inspect "$@" 2>/dev/null || true`
 
 /** Compose sets these labels on all of its containers. */
@@ -90,11 +89,52 @@ export async function inspectContainers(
   return safeTry(async function* () {
     const words = filters.flatMap((filter) => ['--filter', filter])
     const containers = yield* parseDockerJson(yield* await runDocker(INSPECT, words, host, programs), containersSchema)
-    const ids = [...new Set(containers.map(({Image}) => Image))]
-    const printed = ids.length === 0 ? '' : yield* await runDocker(INSPECT_IMAGES, ids, host, programs)
-    const images = yield* parseDockerJson(printed || '[]', imagesSchema)
-    const inherited = new Map(images.map(({Config, Id}) => [Id, Config?.Labels]))
-    return ok(containers.map((container) => toContainer(container, inherited.get(container.Image) ?? {})))
+    const images = yield* inspectImages([...new Set(containers.map(({Image}) => Image))], host, programs)
+
+    const described: Container[] = []
+    for (const container of containers) {
+      const original = images.find(({Id}) => Id === container.Image)
+      const image = original ?? (yield* findRebuiltImage(container, host, programs))
+      described.push(toContainer(container, image))
+    }
+
+    return ok(described)
+  })
+}
+
+/**
+ * Inspects images, and leaves out those that do not exist. Fails like `listContainers`.
+ * @param words the arguments of `docker image inspect`
+ */
+export function inspectImages(
+  words: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<InspectedImage[], Failure> {
+  return safeTry(async function* () {
+    const printed = words.length === 0 ? '' : yield* await runDocker(INSPECT_IMAGES, words, host, programs)
+    return parseDockerJson(printed || '[]', z.array(inspectedImageSchema))
+  })
+}
+
+/**
+ * In the containerd store, every build gets a new ID and deletes the old one, even if nothing has changed and a
+ * container still runs it. The new image is the same if it has the same manifest for the container's platform.
+ */
+function findRebuiltImage(
+  {Config, ImageManifestDescriptor: manifest}: Inspected,
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<InspectedImage | undefined, Failure> {
+  return safeTry(async function* () {
+    if (!manifest?.platform) return ok(undefined)
+
+    const platform = `--platform=${manifest.platform.os}/${manifest.platform.architecture}`
+    const [forPlatform] = yield* inspectImages([platform, '--', Config.Image], host, programs)
+    if (forPlatform?.Descriptor?.digest !== manifest.digest) return ok(undefined)
+
+    const [rebuilt] = yield* inspectImages(['--', Config.Image], host, programs)
+    return ok(rebuilt)
   })
 }
 
@@ -122,13 +162,17 @@ function ownLabels(labels: Labels, inherited: Labels): Labels {
   return Object.fromEntries(entries.filter(([name]) => isOwn(name) || (isFromCompose && MEMBER_LABELS.includes(name))))
 }
 
-function toContainer({Config, HostConfig, Id, Image, Mounts, Name, State}: Inspected, inherited: Labels): Container {
-  const labels = ownLabels(Config.Labels ?? {}, inherited)
+function toContainer(
+  {Config, HostConfig, Id, Image, Mounts, Name, State}: Inspected,
+  image: InspectedImage | undefined,
+): Container {
+  const labels = ownLabels(Config.Labels ?? {}, image?.Config?.Labels ?? {})
   const project = labels[`${LABEL}.project`] ?? ''
   return {
     id: Id,
     name: Name.replace(/^\//, ''),
-    image: Image,
+    image: image?.Id ?? Image,
+    ...(image && {imageSource: identifyImage(image, Config.Image), isImageRebuilt: image.Id !== Image}),
     imageName: Config.Image,
     status: State.Status,
     exitCode: State.ExitCode,

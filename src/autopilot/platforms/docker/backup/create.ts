@@ -5,6 +5,7 @@ import {LABEL, listContainers} from '../containers.js'
 import {docker, readDefinitions, type Docker} from './definitions.js'
 import {post} from './engine-api.js'
 import type {HostVolume} from './host.js'
+import {isTag} from '../image-identity.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
@@ -113,8 +114,7 @@ function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Do
  * the name is a digest or an ID.
  */
 function tag(id: string, name: string, daemon: Docker): ResultAsync<unknown, Failure> {
-  const isFixed = name.includes('@') || /^(?:sha256:)?[\da-f]{12,64}$/.test(name)
-  return isFixed ? okAsync() : docker(['tag', id, name], daemon)
+  return isTag(name) ? docker(['tag', id, name], daemon) : okAsync()
 }
 
 function create(

@@ -26,17 +26,10 @@ const NETWORK_FIELDS = ['Attachable', 'Driver', 'EnableIPv4', 'EnableIPv6', 'IPA
 
 const REAL_PATHS = `for path; do printf '%s\\0' "$(readlink -m -- "$path")"; done`
 
-const imageSchema = z.object({
-  RepoDigests: z.nullish(z.array(z.string())),
-  Os: z.optional(z.string()),
-  Architecture: z.optional(z.string()),
-  Variant: z.optional(z.string()),
-})
-
 /**
  * Returns the metadata file that describes a Docker service in its backup. The file is identical as long as the
- * application is unchanged. Fails with `not-found` if the application does not exist, and with `refused` if the
- * metadata would be invalid.
+ * application is unchanged. Fails with `not-found` if the application does not exist, with `refused` if the
+ * metadata would be invalid, and with `not-supported` under Podman.
  */
 export function describeApplication(
   service: DockerService,
@@ -66,12 +59,13 @@ export function currentRecord(service: DockerService, programs: Programs): Resul
 export async function localImages(service: DockerService, programs: Programs): Promise<Component[]> {
   const application = await readApplication(service, programs)
   if (application.isErr()) return []
-  const {containers, host, project} = application.value
+  const {containers, project} = application.value
   const names = new Set<string>()
   for (const container of containers) {
     if (project?.services.some(({isBuilt, name}) => isBuilt && name === container.service)) continue
-    const {digests, name} = await imageOf(container, {host, programs})
-    if (digests.length === 0) names.add(name)
+
+    const {imageName, imageSource} = container
+    if (imageSource === undefined || imageSource.origin === 'local') names.add(imageName)
   }
 
   return [...names].sort().map((name) => ({
@@ -107,7 +101,7 @@ function recordOf(
       containers.push({
         name: container.name,
         ...defined({service: container.service}),
-        image: {...(await imageOf(container, daemon)), isBuilt: service?.isBuilt === true},
+        image: {...recordImage(container), isBuilt: service?.isBuilt === true},
         isRunning: isRunning(container),
         mounts: mountsOf(container, volumes),
         definition: definitions[index]!,
@@ -158,17 +152,8 @@ function mountsOf({mounts}: Container, volumes: ApplicationRecord['volumes']): R
     .sort((a, b) => (a.destination < b.destination ? -1 : 1))
 }
 
-async function imageOf({image: id, imageName: name}: Container, daemon: Docker): Promise<RecordedImage> {
-  // An image can be removed by force while a container uses it. Back up the data even if the image is missing.
-  const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
-  const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
-  const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
-  // An image can have digests under several names. For `nginx:latest`, list `nginx@sha256:...` first, because it can be
-  // pulled. The other names may exist only on this host.
-  const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
-  const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
-  const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))
-  return {id, name, digests: [...own, ...others], ...(platform.length > 1 && {platform: platform.join('/')})}
+function recordImage({image: id, imageName: name, imageSource}: Container): RecordedImage {
+  return {id, name, digests: [...(imageSource?.digests ?? [])], ...defined({platform: imageSource?.platform})}
 }
 
 function networksOf(

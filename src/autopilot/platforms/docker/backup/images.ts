@@ -1,6 +1,7 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {runDocker} from '../containers.js'
+import {pullReferences} from '../image-identity.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import type {RecordedImage} from './record.js'
 
@@ -32,20 +33,22 @@ export function obtainImage(
   programs: Programs,
 ): ResultAsync<string, Failure> {
   return safeTry(async function* () {
+    const references = pullReferences(image)
     // Search by digest too. An image's ID depends on the host's image store, but its digest does not.
-    const present = yield* findImage([image.id, ...image.digests], host, programs)
+    const present = yield* findImage([image.id, ...references], host, programs)
     if (present !== undefined) return ok(present)
 
-    let reason = 'the image did not come from a registry'
+    let pullError: string | undefined
     const platform = image.platform === undefined ? [] : [`--platform=${image.platform}`]
-    for (const digest of image.digests) {
+    for (const digest of references) {
       const pulled = await programs.run({command: 'docker', args: ['pull', '--quiet', ...platform, digest], host})
       const id = yield* findImage([digest], host, programs)
       if (id !== undefined) return ok(id)
-      if (pulled.isErr()) reason = pulled.error.message
+      if (pulled.isErr()) pullError ??= pulled.error.message
     }
 
     const where = host?.destination ?? 'this machine'
-    return fail('not-found', `the backed-up version of the image ${image.name} is not on ${where}: ${reason}`)
+    const reason = pullError === undefined ? 'did not come from a registry' : `cannot be pulled: ${pullError}`
+    return fail('not-found', `the backed-up version of the image ${image.name} is not on ${where}, and ${reason}`)
   })
 }

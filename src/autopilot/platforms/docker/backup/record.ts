@@ -36,7 +36,7 @@ const imageSchema = z.object({
   id: z.string().check(z.regex(/^sha256:[\da-f]{64}$/)),
   /** The image name that the container uses, such as `postgres:16`. */
   name: reference,
-  /** The image's registry digests, such as `postgres@sha256:…`. Empty if the image did not come from a registry. */
+  /** References to exactly this version, such as `postgres@sha256:…`. Use `pullReferences` to pull it. */
   digests: z.array(reference.check(z.regex(/@sha\d+:[\da-f]+$/))),
   /** The platform of the image, such as `linux/amd64`. */
   platform: z.optional(z.string().check(z.regex(/^\w+(?:\/[\w.]+){1,2}$/))),

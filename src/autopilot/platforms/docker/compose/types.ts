@@ -1,6 +1,7 @@
 import {posix} from 'node:path'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/program.js'
+import type {ImageSource} from '../image-identity.js'
 
 /** A service of a Compose project. */
 export interface ComposeService {
@@ -77,8 +78,12 @@ export interface Container {
   readonly service?: string
   /** Name of the Compose project that the container belongs to. */
   readonly project?: string
-  /** ID of the image that the container was created from. */
+  /** ID of the container's image. */
   readonly image: string
+  /** Absent if the image has been deleted. */
+  readonly imageSource?: ImageSource
+  /** True if `image` is an identical rebuild, which has replaced the image that the container was created from. */
+  readonly isImageRebuilt?: boolean
   /** The image as it was named when the container was created, e.g. `postgres:16`. */
   readonly imageName: string
   readonly status: string

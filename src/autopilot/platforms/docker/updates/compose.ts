@@ -88,14 +88,17 @@ function startProject(
     const containers = yield* await containersOf(project, programs)
     // A failed update can leave a container with the wrong image. Recreate that container even if it belongs to a
     // Compose profile that is not running.
-    const wanted = services.filter(
+    const affected = services.filter(
       (service) => isActive(service, containers) || hasWrongImage(service, containers, images),
     )
-    // Compose would otherwise start a stopped service that another one depends on.
-    const options = stopped.length === 0 ? [] : ['--no-deps']
+    const wanted = affected.filter((service) => !isIrreplaceable(service, containers, images))
+    // Compose would otherwise start a service that was left out, if another one depends on it.
+    const options = stopped.length === 0 && wanted.length === affected.length ? [] : ['--no-deps']
     const startWanted = () => composeUp(project, [...options, '--', ...wanted.map(({name}) => name)], programs)
 
     let started = await startWanted()
+    if (started.isOk()) started = await recreateOutdated(project, wanted, images, programs)
+
     for (let round = 0; round < MAX_ORPHAN_ROUNDS; round++) {
       const orphans = yield* findOrphans(project, services, programs)
       if (orphans.length === 0) break
@@ -107,6 +110,39 @@ function startProject(
 
     return started
   })
+}
+
+/**
+ * Compose keeps a container if its new image differs only for other architectures. In the containerd store, that image
+ * has another ID all the same, and would be offered as an update forever.
+ */
+function recreateOutdated(
+  project: ComposeProject,
+  services: readonly ComposeService[],
+  images: ImageIds,
+  programs: Programs,
+): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const containers = yield* await containersOf(project, programs)
+    const outdated = services.filter((service) => hasWrongImage(service, containers, images)).map(({name}) => name)
+    if (outdated.length === 0) return ok()
+
+    return composeUp(project, ['--no-deps', '--force-recreate', '--', ...outdated], programs)
+  })
+}
+
+/**
+ * True if a service gets no update, and runs an image that a later build has deleted. Compose would replace its
+ * container with that build, and no rollback could undo it.
+ */
+function isIrreplaceable(
+  {image = '', name}: ComposeService,
+  containers: readonly Container[],
+  images: ImageIds,
+): boolean {
+  return (
+    !images.has(image) && containers.some(({imageSource, service}) => service === name && imageSource === undefined)
+  )
 }
 
 /** True if a container of the service does not run the image that `images` has for it. */

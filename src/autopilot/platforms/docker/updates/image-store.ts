@@ -1,25 +1,13 @@
 import {okAsync, ResultAsync} from 'neverthrow'
-import * as z from 'zod/mini'
 import type {Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
-import {parseDockerJson, runDocker} from '../containers.js'
+import {inspectImages, runDocker} from '../containers.js'
+import {identifyImage, isTag, type ImageSource} from '../image-identity.js'
 import type {ImageVersions} from './image-age.js'
 
 /** Shell script that prints the ID of each Docker image, or an empty line if the image does not exist. */
 const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
-/**
- * Shell script that pulls Docker images, given as pairs of name and platform. A failed pull ends the script, unless the
- * image came from `docker build` or `docker load`. Such an image might be in no registry, so the script prints its name
- * and continues.
- */
-const PULL = `while [ $# -gt 0 ]; do
-  if ! docker pull --quiet --platform "$2" "$1" >/dev/null; then
-    [ "$(docker image inspect --format '{{len .RepoDigests}}' "$1" 2>/dev/null)" = 0 ] || { echo "cannot pull $1" >&2; exit 1; }
-    echo "$1"
-  fi
-  shift 2
-done`
 const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
 /** Shell script that deletes the given Docker images if they have no tag and no container uses them. */
 const DISCARD = `for id; do
@@ -39,9 +27,6 @@ for tag in $(docker image ls --format '{{.Tag}}' "$repository"); do
 done`
 
 const VERSION_LABEL = 'org.opencontainers.image.version'
-const imagesSchema = z.array(
-  z.object({Id: z.string(), Config: z.nullish(z.object({Labels: z.nullish(z.record(z.string(), z.string()))}))}),
-)
 
 /** Image IDs by image name, such as `nginx:1.27`. */
 export type ImageIds = ReadonlyMap<string, string>
@@ -67,12 +52,16 @@ export class ImageStore {
     })
   }
 
-  /** Returns the version label of each image. Fails if one of them does not exist. */
+  /** Returns the version label of each of the images that exists. */
   versionsOf(ids: readonly string[]): ResultAsync<ImageVersions, Failure> {
-    if (ids.length === 0) return okAsync(new Map())
-    return this.#docker(['image', 'inspect', ...new Set(ids)])
-      .andThen((text) => parseDockerJson(text, imagesSchema))
-      .map((images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])))
+    return inspectImages([...new Set(ids)], this.host, this.programs).map(
+      (images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])),
+    )
+  }
+
+  /** Says where an image came from, or returns undefined if it does not exist. */
+  identify(name: string): ResultAsync<ImageSource | undefined, Failure> {
+    return inspectImages(['--', name], this.host, this.programs).map(([image]) => image && identifyImage(image, name))
   }
 
   /** Returns the image names that match a pattern with wildcards. */
@@ -82,16 +71,16 @@ export class ImageStore {
   }
 
   /**
-   * Pulls images, and returns the names of those that were built or loaded locally and could not be pulled.
-   * @param platforms the platform for each image name, or an empty string for that of the host
+   * Pulls an image, which points its name at the newest version.
+   * @param platform an empty string for that of the host
    */
-  pull(platforms: ReadonlyMap<string, string>): ResultAsync<string[], Failure> {
-    return this.#script(PULL, [...platforms].flat()).map(trimmedLines)
+  pull(name: string, platform: string): ResultAsync<void, Failure> {
+    return this.#docker(['pull', '--quiet', `--platform=${platform}`, '--', name]).map(() => undefined)
   }
 
-  /** Points each name at its image. */
+  /** Points each name at its image. A name that is pinned by digest needs no tag, and Docker would refuse one. */
   tag(images: ImageIds): ResultAsync<void, Failure> {
-    const words = [...images].flatMap(([name, id]) => [id, name])
+    const words = [...images].filter(([name]) => isTag(name)).flatMap(([name, id]) => [id, name])
     return this.#script(TAG, words).map(() => undefined)
   }
 

@@ -104,11 +104,18 @@ export class ImageUpdates implements Updater {
   async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
-        const {stopped} = yield* this.#readServices('update')
+        const {services, stopped} = yield* this.#readServices('update')
         const containers = yield* await this.#stack.containers()
         if (containers.length === 0) return ok(undefined)
         this.#health.expectStillRunning(containers)
-        const updated = containers.filter(({service = ''}) => !stopped.includes(service))
+
+        // A container whose image is gone cannot be rolled back. That only matters if the update replaces it.
+        const replaced = services.filter(
+          ({image}) => isUpdatable(image) && this.#lastCheck?.newest.has(image) !== false,
+        )
+        const updated = containers
+          .filter(({service = ''}) => !stopped.includes(service))
+          .filter(({imageSource, service = ''}) => imageSource !== undefined || namesOf(replaced).includes(service))
         return this.#rollbackImages.save(run, updated)
       }.bind(this),
     )
@@ -237,7 +244,7 @@ function imageIdsOf(changed: readonly ChangedImage[]): string[] {
 }
 
 function currentImageOf(name: string, containers: readonly Container[]): string | undefined {
-  return containers.find(({service}) => service === name)?.image
+  return containers.find(({imageSource, service}) => service === name && imageSource !== undefined)?.image
 }
 
 function uncheckedService(name: string): AvailableUpdate {
@@ -289,9 +296,11 @@ function byImageName(services: readonly ComposeService[], ids: ServiceImages): I
 /** Fails with `task-failed` if a container that was rolled back runs none of the previous images. */
 function checkRolledBack(containers: readonly Container[], previous: ServiceImages): Result<void, Failure> {
   const previousIds = new Set(previous.values())
-  const wrong = containers.find(({image, service = ''}) => previous.has(service) && !previousIds.has(image))
+  // A build since the update may have changed or deleted the image ID of a container that the update never touched.
+  const comparable = containers.filter(({imageSource, isImageRebuilt}) => imageSource !== undefined && !isImageRebuilt)
+  const wrong = comparable.find(({image, service = ''}) => previous.has(service) && !previousIds.has(image))
   if (wrong === undefined) return ok()
   return fail('task-failed', `${wrong.service} is not running its previous image after the rollback`, {
-    hint: 'Check whether the Compose file pins an image by its digest, which prevents a rollback',
+    hint: 'Check whether its image was rebuilt, or its digest in the Compose file was changed',
   })
 }

@@ -2,9 +2,13 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {AvailableUpdate} from '../../../core/settings/update.js'
 import {newImageMark, type ComposeService, type Container} from '../compose/types.js'
+import {isTag} from '../image-identity.js'
 import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
+
+/** How registries say that they have no such image. Docker exits with 1 for every failure, so only the text tells. */
+const NOT_IN_REGISTRY = /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/
 
 interface PulledImages {
   /** The newest ID of each image that was pulled. */
@@ -32,7 +36,7 @@ export function pullImages(
     const before = yield* store.idsOf([...names, ...marks])
 
     // A failed pull is reported only after the names are reset, because it may have moved some of them already.
-    const pulled = await store.pull(platforms)
+    const pulled = await pullEach(store, platforms, before)
     const local = pulled.unwrapOr<string[]>([])
     const newest = yield* store.idsOf(names.filter((name) => !local.includes(name)))
     const tagged = await store.tag(tagsAfterPull(names, before, newest))
@@ -42,6 +46,34 @@ export function pullImages(
     const previouslyPulled = marks.flatMap((mark) => before.get(mark) ?? [])
     yield* store.deleteUnused(previouslyPulled)
     return ok({newest, local})
+  })
+}
+
+/**
+ * Pulls images until one fails, and returns the names of those that were skipped because they are local.
+ * @param before the images and marks that existed before the first pull
+ */
+function pullEach(
+  store: ImageStore,
+  platforms: ReadonlyMap<string, string>,
+  before: ImageIds,
+): ResultAsync<string[], Failure> {
+  return safeTry(async function* () {
+    const local: string[] = []
+    for (const [name, platform] of platforms) {
+      const pulled = await store.pull(name, platform)
+      if (pulled.isOk()) continue
+
+      // If Docker does not know the origin, the registry decides. An outage or an expired login must still fail.
+      const source = yield* store.identify(name)
+      const wasNeverPulled = !before.has(newImageMark(name)) && NOT_IN_REGISTRY.test(pulled.error.message)
+      const isLocal = source?.origin === 'local' || (source?.origin === 'unknown' && wasNeverPulled)
+      if (!isLocal) return err({...pulled.error, message: `cannot pull ${name}: ${pulled.error.message}`})
+
+      local.push(name)
+    }
+
+    return ok(local)
   })
 }
 
@@ -59,7 +91,7 @@ function tagsAfterPull(names: readonly string[], before: ImageIds, newest: Image
 
 /** False for a service without an image name, and for an image that is pinned by digest. */
 export function isUpdatable(image: string | undefined): image is string {
-  return image !== undefined && !image.includes('@')
+  return image !== undefined && isTag(image)
 }
 
 /** Lists the pulled images that at least one container does not run yet. */
@@ -85,8 +117,8 @@ export function uncheckedImages(
     const {image, name} = service
     const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
     if (image === undefined) return unchecked('the image is built locally, or its pull_policy prevents pulling')
-    if (local.includes(image)) return unchecked('the image did not come from a registry and cannot be pulled')
-    if (image.includes('@')) return unchecked('the image is pinned by digest')
+    if (local.includes(image)) return unchecked('the image cannot be pulled from a registry, even for a restore')
+    if (!isTag(image)) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)
   })
 }

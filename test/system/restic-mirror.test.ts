@@ -180,7 +180,7 @@ describe('restic backups through a mirror', () => {
 
   it('a folder that disappears during the listing causes no warning', async () => {
     shell('mkdir folder')
-    fakeProgram('stat', `case $* in *folder*) mv ${lab.source}/folder ${lab.source}/moved; esac; $real "$@"`)
+    fakeProgram('find', `case $* in *folder*) mv ${lab.source}/folder ${lab.source}/moved; esac; $real "$@"`)
     expect(await succeeded(fileSet(selection, programs).list(() => {}))).to.deep.equal([])
   })
 
@@ -216,15 +216,15 @@ describe('restic backups through a mirror', () => {
     expect(lab.restic(repository, 'dump', 'latest', original)).to.equal('consistent')
   })
 
-  it('the tar stream is stored if a file does not fit or the host lacks GNU stat', async () => {
+  it('the tar stream is stored if a file does not fit or the host lacks GNU find', async () => {
     limitSpace(500_000)
     await backUp()
     fs.statfsSync = statfsSync
     fakeProgram('ssh', 'for command; do :; done; exec sh -c "$command"')
     selection = {...selection, host: {destination: 'nas'}}
     expect(await missingTools(selection.host, programs)).to.equal(undefined)
-    fakeProgram('stat', 'exit 1')
-    expect(await missingTools(selection.host, programs)).to.contain('GNU stat')
+    fakeProgram('find', 'exit 1')
+    expect(await missingTools(selection.host, programs)).to.contain('GNU find')
     await backUp()
     expect(formats()).to.deep.equal(['format=tar', 'format=tar'])
     await expectRestorable()

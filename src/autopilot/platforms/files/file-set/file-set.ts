@@ -1,6 +1,7 @@
 import {pipeline} from 'node:stream/promises'
 import {createGunzip} from 'node:zlib'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {FileSet, ListedFile, OnUnreadable, Sink} from '../../../core/drivers/payload.js'
 import {startWithoutInput} from '../../../core/programs/long-command.js'
@@ -21,11 +22,22 @@ import {
 import {tarWarnings, withAllMessages, type TarReading} from '../tar-messages.js'
 import {LIST, READ, REQUIRE_TOOLS, UNSUPPORTED} from './scripts.js'
 
-const RECORD = /^(\d+) (\d+) ((\d+) (\d+) ([\da-f]+) \d+ \d+ [\d.-]+ ([\d.-]+)) (\..*)$/s
+/** Matches a record of `LIST`. find pads the nanoseconds of a time with a tenth digit. */
+const RECORD = /^(\d+) (\d+) (\d+) (\d+) (\w) ([0-7]+) (\d+ \d+) (-?\d+\.\d{9})0? (-?\d+\.\d{9})0? (\..*)$/s
 const TYPE_MASK = 0o170_000
 const REGULAR = 0o100_000
 const DIRECTORY = 0o040_000
 const SOCKET = 0o140_000
+/** The type bits of a mode, by the letter that find prints. */
+const TYPES = dictionary<number>({
+  f: REGULAR,
+  d: DIRECTORY,
+  s: SOCKET,
+  l: 0o120_000,
+  b: 0o060_000,
+  c: 0o020_000,
+  p: 0o010_000,
+})
 /** The coarsest timestamp resolution of any filesystem (FAT), in seconds. */
 const TIME_STEP = 2
 
@@ -123,17 +135,23 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
 }
 
 function parseRecord(record: string, now: number): ListedFile | undefined {
-  const [, links, device, state, inode, size, mode = '', ctime = '', name] = RECORD.exec(record) ?? []
+  const [, links, device, inode, size, letter = '', permissions = '', owner, mtime, ctime = '', name] =
+    RECORD.exec(record) ?? []
   if (name === undefined) throw new Error('the list of files is malformed')
-  const type = Number.parseInt(mode, 16) & TYPE_MASK
+
+  const type = TYPES[letter] ?? 0
   if (type === SOCKET) return undefined
+
+  // Backups store this text. If its format changes, the next backup fetches every file again.
+  const mode = type | Number.parseInt(permissions, 8)
+  const state = [inode, size, mode.toString(16), owner, mtime, ctime].join(' ')
   // Some filesystems store times in whole seconds. On those, always treat a recently modified file as changed, because
   // another write within the same second would not change its ctime.
   const isUncertain = ctime.endsWith('.000000000') && Math.abs(now - Number(ctime)) <= TIME_STEP
   return {
     path: absoluteName(name),
     sizeBytes: type === REGULAR ? Number(size) : 0,
-    fingerprint: isUncertain ? `${state} ${Math.random()}` : state!,
+    fingerprint: isUncertain ? `${state} ${Math.random()}` : state,
     ...(type !== DIRECTORY && links !== '1' && {inode: `${device}:${inode}`}),
   }
 }

@@ -21,13 +21,23 @@ const engineCases = ENGINES.map(
 const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
 
 /**
+ * Shell script that prints `sqlite PATH` for each argument with an SQLite header. Most batches have none, so it checks
+ * the whole batch first. The names that `head -v` prints are not usable, because newer versions quote them.
+ */
+const PRINT_SQLITE = String.raw`has_header() { head -q -c 15 -- "$@" 2>/dev/null | grep -aq "SQLite format 3"; }
+has_header "$@" || exit 0
+for file; do
+  if has_header "$file"; then printf "sqlite %s\0" "$file"; fi
+done`
+
+/**
  * Shell script that searches folders for databases, and prints the engine and path of each. To save time, it looks for
  * an SQLite header only in files with a plausible size or extension.
  * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
  */
 const DETECT = String.raw`export LC_ALL=C
-[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
-  { echo 'GNU find, awk, sed or tr is missing' >&2; exit 1; }
+[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1 | grep -a K)" = OK ] 2>/dev/null ||
+  { echo 'GNU find, awk, grep, sed or tr is missing' >&2; exit 1; }
 classify() {
 ${engineCases.join('\n')}
 }
@@ -36,12 +46,8 @@ found=$(find "$@" '(' ${markerTests.join(' -o ')} ')' -printf 'marker %h\0' -o -
   awk '$1 !~ /^[0-9]/ || $1 % 512 == 0 || /\.(db|sqlite3?)$/')
 select_paths() { printf '%s\n' "$found" | sed -n "s/^$1 //p" | sort -u; }
 select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" | tr '\001' '\n')"; done
-{ select_paths named
-  select_paths '[0-9][0-9]*' | tr '\n\001' '\0\n' | xargs -0r head -v -c 15 -- 2>/dev/null |
-    tr -d '\0' | awk '
-      $0 == "SQLite format 3" && title ~ / <==$/ { print substr(title, 5, length(title) - 8) }
-      { title = index($0, "==> /") == 1 ? $0 : title "\001" $0 }'
-} | sed 's/^/sqlite /' | tr '\n\001' '\0\n'`
+select_paths named | sed 's/^/sqlite /' | tr '\n\001' '\0\n'
+select_paths '[0-9][0-9]*' | tr '\n\001' '\0\n' | xargs -0r -n 32 sh -c ${shellWord(PRINT_SQLITE)} sh`
 
 export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined

@@ -81,6 +81,12 @@ esac`
     expect(await detected()).to.deep.equal(['sqlite two\nlines'])
   })
 
+  it('recognizes an SQLite database if head quotes the names in its headers', async () => {
+    lab.write('Application Support/library', sqliteFile())
+    stub({head: String.raw`"$real" "$@" | sed "s/^==> \(.* .*\) <==$/==> '\1' <==/"`})
+    expect(await detected()).to.deep.equal(['sqlite Application Support/library'])
+  })
+
   it('ignores databases that are excluded, or that a restore has moved aside', async () => {
     writeServer()
     lab.write('cache/deep/index', sqliteFile())
@@ -220,7 +226,7 @@ esac`
     stub({awk: 'exit 127'})
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)
-    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, sed or tr is missing')
+    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, grep, sed or tr is missing')
   })
 
   it('refuses to replace a database that another process has open', async () => {

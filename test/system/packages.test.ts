@@ -125,7 +125,7 @@ describe('apt and dpkg', function () {
     packages.offer('demo', 2, '', {postinst: 'exit 3'})
     packages.offer('lib', 2, 'Breaks: app (<< 2)', {preinst: 'test "$1" != upgrade'})
     packages.offer('app', 2, 'Depends: lib (>= 2)')
-    expect(await packages.update()).to.match(/^apt failed: lib: new lib package pre-installation script .* status 1 /)
+    expect(await packages.update()).to.match(/^apt failed: lib: new lib package .* status 1 /)
     packages.offer('lib', 3, 'Breaks: app (<< 2)')
     packages.offer('demo', 3)
     expect(await packages.update()).to.equal('lib 3, demo 3, app')

@@ -48,7 +48,10 @@ export function obtainImage(
     }
 
     const where = host?.destination ?? 'this machine'
-    const reason = pullError === undefined ? 'did not come from a registry' : `cannot be pulled: ${pullError}`
+    const reason =
+      pullError === undefined
+        ? 'did not come from a registry'
+        : `cannot be pulled, perhaps because it was built locally: ${pullError}`
     return fail('not-found', `the backed-up version of the image ${image.name} is not on ${where}, and ${reason}`)
   })
 }

@@ -54,6 +54,13 @@ const noVagueVariable = {
   selector:
     'Identifier[name=/^(manner|wayBack)$/]:not(MemberExpression > .property, Property > .key, TSPropertySignature > .key)',
 }
+const noMachineLanguage = {
+  message: "Pass a locale such as 'en'. Otherwise the result depends on the machine's language.",
+  selector: [
+    "CallExpression[callee.property.name='localeCompare'][arguments.length=1]",
+    'CallExpression[callee.property.name=/^toLocale/][arguments.length=0]',
+  ].join(', '),
+}
 const house = [
   noEnum,
   ...noModuleState,
@@ -63,6 +70,7 @@ const house = [
   noLiteralSpread,
   noResultAlias,
   noVagueVariable,
+  noMachineLanguage,
 ]
 
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])

@@ -113,7 +113,7 @@ export async function describePath(path: string): Promise<ApiMethodDescription[]
         parameters: Object.entries(properties)
           .filter(([name]) => !(name in found.pathParams))
           .map(([name, property]) => ({name, required: property.optional !== 1, values: valuesOf(property)}))
-          .sort((a, b) => Number(b.required) - Number(a.required) || a.name.localeCompare(b.name)),
+          .sort((a, b) => Number(b.required) - Number(a.required) || a.name.localeCompare(b.name, 'en')),
       },
     ]
   })

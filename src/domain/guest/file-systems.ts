@@ -33,7 +33,7 @@ export function writableFileSystems(reported: AgentReplies['get-fsinfo']): FileS
     byDevice.set(device, {mountpoint, usedBytes, totalBytes, usedShare: Math.min(1, usedBytes / totalBytes)})
   }
 
-  return [...byDevice.values()].sort((a, b) => a.mountpoint.localeCompare(b.mountpoint))
+  return [...byDevice.values()].sort((a, b) => a.mountpoint.localeCompare(b.mountpoint, 'en'))
 }
 
 /** The root file system of a container, from the list of resources. None for a VM, or if its node reports no use. */

@@ -104,7 +104,7 @@ export class ClusterFactsReader {
       recentRuns,
       backups,
       notifications,
-      skipped: this.#skipped.toSorted((a, b) => a.check.localeCompare(b.check)),
+      skipped: this.#skipped.toSorted((a, b) => a.check.localeCompare(b.check, 'en')),
     })
   }
 

@@ -148,7 +148,7 @@ function usableStorages(
     if (usable.length === 0)
       return err({...skipped[0]!, hint: sentences(skipped[0]!.hint, 'To upload to it anyway, name it with --storage')})
     const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
-    return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node))})
+    return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node, 'en'))})
   })
 }
 

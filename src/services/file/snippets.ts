@@ -110,7 +110,7 @@ function chooseTargets(
 ): Result<{storage: string; targets: string[]; skipped: SnippetUpload['skipped']}, Failure> {
   const named = storages
     .filter(({node, storage}) => node === (request.node ?? node) && storage === (request.storage ?? storage))
-    .toSorted((a, b) => a.storage.localeCompare(b.storage))
+    .toSorted((a, b) => a.storage.localeCompare(b.storage, 'en'))
   if (named.length === 0)
     return fail('not-found', 'no such storage or node', {hint: prose`See: ${homelab`proxmox storage list`}`})
   const nodes = [...new Set(named.map(({node}) => node))]

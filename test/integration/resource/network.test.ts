@@ -94,7 +94,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     return replies.map((reply) => {
       const {changes = '', data} = reply._unsafeUnwrap()
       const rows = [data as Values].flat().map(({active: _, digest: _digest, priority: _priority, ...row}) => row)
-      return {changes, rows: rows.sort((a, b) => String(a['iface']).localeCompare(String(b['iface'])))}
+      return {changes, rows: rows.sort((a, b) => String(a['iface']).localeCompare(String(b['iface']), 'en'))}
     })
   }
 

@@ -35,7 +35,7 @@ export function backupStorages(autopilot: Autopilot): ResultAsync<BackupStorage[
     .map((all) =>
       all
         .filter(({content, options}) => content.includes('backup') && options['server'] !== undefined)
-        .toSorted((a, b) => a.storage.localeCompare(b.storage))
+        .toSorted((a, b) => a.storage.localeCompare(b.storage, 'en'))
         .map(({options, storage, type}) => ({
           storage,
           type,

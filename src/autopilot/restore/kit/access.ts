@@ -65,7 +65,7 @@ export function portableVariables(repository: string, login: Login): Variables {
  * contents are returned instead of the path.
  */
 function withFiles(login: Login): Variables {
-  const entries = Object.entries(login).toSorted(([a], [b]) => a.localeCompare(b))
+  const entries = Object.entries(login).toSorted(([a], [b]) => a.localeCompare(b, 'en'))
   const files = entries.flatMap(([name, value]) => {
     const text = smallText(value)
     return text === undefined ? [] : [[name, text] as const]

@@ -119,7 +119,7 @@ function clusterTrials(
     if (reasons.length === 0) return ok(trials)
 
     const {nodes} = yield* pve.repository(Inventory).resources('node')
-    for (const {node, status} of nodes.toSorted((a, b) => a.node.localeCompare(b.node))) {
+    for (const {node, status} of nodes.toSorted((a, b) => a.node.localeCompare(b.node, 'en'))) {
       if (status === 'online') trials.push({name: `SSH to ${node}`, run: () => tryNode(autopilot, pve, node, reasons)})
       else warnings.push(`SSH to ${node} was not tested, because the node is offline`)
     }

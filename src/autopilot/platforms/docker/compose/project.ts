@@ -208,7 +208,7 @@ function rememberStart(
   const kept = before.invocation?.name === invocation.name ? removed : []
   // Sort the mounts, because Docker lists them in random order.
   const mounts = [...serviceMounts(containers), ...kept].sort((a, b) =>
-    JSON.stringify(a).localeCompare(JSON.stringify(b)),
+    JSON.stringify(a).localeCompare(JSON.stringify(b), 'en'),
   )
   saveProjectMemory(location, {invocation, mounts}, programs)
 }

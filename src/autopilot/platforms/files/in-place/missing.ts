@@ -259,6 +259,6 @@ function totalsOf(
     path: toText(storedPath(folder, site.roots)),
     files: group.filter((path) => !isDirectory(path)).length,
   }))
-  folders.sort((a, b) => b.files - a.files || a.path.localeCompare(b.path))
+  folders.sort((a, b) => b.files - a.files || a.path.localeCompare(b.path, 'en'))
   return {files: folders.reduce((sum, {files}) => sum + files, 0), folders}
 }

@@ -13,6 +13,8 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 
+import '../runner/locale.cjs'
+
 const {values: options} = parseArgs({
   options: {
     only: {default: '', type: 'string'},

@@ -13,6 +13,7 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 
+import '../runner/locale.cjs'
 import {replay} from './replay.mjs'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

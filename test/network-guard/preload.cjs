@@ -8,7 +8,7 @@ const {isAllowed, log, refuse} = require('./policy.cjs')
 // Loaded here because this file reaches every process of a test.
 require('./spare-capacity.cjs')
 
-const {NETWORK_GUARD_NAMESPACE} = process.env
+const {NETWORK_GUARD_NAMESPACE, TZ} = process.env
 const PRELOAD_OPTION = `--require ${JSON.stringify(__filename)}`
 
 /** Replaces a method with `wrapper(callOriginal, args)`. Keeps properties such as `util.promisify.custom`. */
@@ -78,11 +78,11 @@ function guardDns(api, reject) {
   }
 }
 
-/** Tests and the product often start programs with a minimal environment, which would drop the guard. */
+/** Tests and the product often start programs with a minimal environment, which would drop the guard and the time zone. */
 function withGuard(env) {
   const given = env.NODE_OPTIONS ?? ''
   const NODE_OPTIONS = given.includes(PRELOAD_OPTION) ? given : `${PRELOAD_OPTION} ${given}`.trim()
-  return {NETWORK_GUARD_LOG: log.file, NETWORK_GUARD_NAMESPACE, ...env, NODE_OPTIONS}
+  return {NETWORK_GUARD_LOG: log.file, NETWORK_GUARD_NAMESPACE, TZ, ...env, NODE_OPTIONS}
 }
 
 function guardChildren() {

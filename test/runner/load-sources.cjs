@@ -15,6 +15,8 @@ process.env.ESBUILD_MAX_BUFFER = String(2 ** 28)
 const esbuild = require('esbuild')
 const packageType = require(require.resolve('get-package-type', {paths: [require.resolve('@oclif/core')]}))
 const {patches} = require('../../scripts/build/bundle-diet.mjs')
+// Loaded here because every suite uses this file.
+require('./locale.cjs')
 
 const ROOT = path.join(__dirname, '../..')
 const CACHE = path.join(ROOT, 'node_modules/.cache/homelab-sources')

@@ -9,7 +9,7 @@ import {send} from '../helpers/resources/resource-lab.js'
 
 describe('a recovery that is killed while Proxmox VE restores a guest', function () {
   this.timeout(300_000)
-  const env = {PATH: process.env['PATH'], TZ: 'UTC'}
+  const env = {PATH: process.env['PATH']}
   let folder: string
   let site: Site | undefined
   const at = (name: string): string => path.join(folder, name)

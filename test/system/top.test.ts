@@ -28,7 +28,7 @@ describe('top', () => {
   })
 
   function start(cols: number, colors: boolean): void {
-    const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8', TZ: 'UTC'}
+    const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8'}
     const env = {...cluster.env, ...home, PATH: process.env.PATH ?? '', TERM: 'xterm', ...(!colors && {NO_COLOR: '1'})}
     session = new PtySession(`${HOMELAB} top; echo "EXIT=$?"`, env, {cols, rows: 30})
   }

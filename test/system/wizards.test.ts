@@ -125,7 +125,7 @@ describe('interactive prompts', () => {
   for (const [name, [argv, ...steps]] of Object.entries(WIZARDS))
     for (const [cols, colors] of TERMINALS)
       it(`${name}, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
-        const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8', TZ: 'UTC'}
+        const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8'}
         const env = {
           ...cluster.env,
           ...home,

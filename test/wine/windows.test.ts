@@ -25,6 +25,7 @@ describe('the program on Windows, under Wine', () => {
       `HOME=${home}`,
       `USER=${USER}`,
       'LANG=C.UTF-8',
+      `TZ=${process.env['TZ']}`,
       `WINEPREFIX=${home}/wine`,
       'WINEDEBUG=-all',
       // Wine would offer to download .NET and a browser engine.

@@ -40,7 +40,7 @@ export class DeployedLab {
   /** The content of the container's `.pub` file. */
   publicKey = `${PUBLIC_KEY} homelab-autopilot@autopilot`
   gate: Gate = policyGate
-  timeZone = 'UTC'
+  timeZone = process.env['TZ']!
   readonly #gatePrograms = new Map<string, string>()
   readonly #staged = new Set<string>()
   #knownHosts = ''

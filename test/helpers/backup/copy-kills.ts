@@ -157,7 +157,7 @@ async function copying(
 ): Promise<{readonly exitCode: number | null; readonly afterMs: number; readonly isInterrupted: boolean}> {
   const before = lab.s3.received
   const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'backup', 'copy', '--to', place, '--json'], {
-    env: {PATH: process.env.PATH, HOME: lab.home, HOMELAB_CONFIG_DIR: lab.home, TZ: 'UTC'},
+    env: {PATH: process.env.PATH, HOME: lab.home, HOMELAB_CONFIG_DIR: lab.home},
     detached: true,
     stdio: 'ignore',
   })

@@ -72,7 +72,7 @@ async function execute(
     if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG)$/.test(name)) delete process.env[name]
   Object.assign(
     process.env,
-    {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', HOMELAB_STEP_DELAY_MS: 'Infinity', TZ: 'UTC'},
+    {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', HOMELAB_STEP_DELAY_MS: 'Infinity'},
     options.env,
   )
 

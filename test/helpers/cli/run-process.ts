@@ -20,7 +20,7 @@ export async function runProcess(
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-process-'))
   const child = spawn(RUNTIME, [PROGRAM, ...argv], {
     cwd: cwd ?? home,
-    env: {PATH: process.env.PATH, HOME: home, HOMELAB_CONFIG_DIR: home, ...SHARED_CACHE, ...env},
+    env: {PATH: process.env.PATH, TZ: process.env.TZ, HOME: home, HOMELAB_CONFIG_DIR: home, ...SHARED_CACHE, ...env},
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const texts = {stdout: '', stderr: ''}

@@ -28,11 +28,11 @@ describe('the ten most common screens', () => {
     await cluster.simulator.reset()
   }
 
-  async function run(line: string, timeZone = 'UTC'): Promise<string> {
+  async function run(line: string, env: Record<string, string> = {}): Promise<string> {
     const {stderr, stdout} = await cluster.run(line.split(' '), {
       configDir: folder.path,
       // `autopilot init` must not find this machine's restic or Docker. A dumb terminal has no spinner.
-      env: {TERM: 'dumb', PATH: folder.path, TZ: timeZone},
+      env: {TERM: 'dumb', PATH: folder.path, ...env},
       terminalWidth: WIDTH,
       runtime: {
         now: () => cluster.simulator.world.clock.nowMs(),
@@ -74,8 +74,10 @@ describe('the ten most common screens', () => {
 
   it("job show names no time zone if the server's clock agrees, and node time shows the node's clock", async () => {
     await start('home')
-    expect(await run('job show nightly', 'Europe/Paris')).to.match(/^Schedule +02:00\nNext +2027-01-07 02:00:00 \(in/m)
-    expect(await run('node time', 'Asia/Tokyo')).to.match(/^Time +2027-01-06 13:00:00$/m)
+    expect(await run('job show nightly', {TZ: 'Europe/Paris'})).to.match(
+      /^Schedule +02:00\nNext +2027-01-07 02:00:00 \(in/m,
+    )
+    expect(await run('node time', {TZ: 'Asia/Tokyo'})).to.match(/^Time +2027-01-06 13:00:00$/m)
   })
 
   it('snapshot list draws no tree for a guest without snapshots', async () => {

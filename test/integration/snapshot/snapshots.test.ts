@@ -161,11 +161,11 @@ describe('snapshots', () => {
     const {stdout} = await cluster.run(['proxmox', 'snapshot', 'list'], {env})
     expect(stdout.split('\n')).to.deep.equal([
       'web (VM 100) on pve1',
-      '└─ base           2026-11-01 10:00:00  clean',
-      '   ├─ a1          2026-11-02 10:00:00  with memory',
+      '└─ base           2026-11-01 02:00:00  clean',
+      '   ├─ a1          2026-11-02 02:00:00  with memory',
       '   │  └─ current  stopped',
-      '   └─ b1          2026-11-03 10:00:00  automatic  x',
-      '      └─ broken   2026-11-04 10:00:00  incomplete (prepare)',
+      '   └─ b1          2026-11-03 02:00:00  automatic  x',
+      '      └─ broken   2026-11-04 02:00:00  incomplete (prepare)',
       '',
     ])
     const table = await cluster.run(['proxmox', 'snapshot', 'list', 'web', '--columns', 'name,snapState'])

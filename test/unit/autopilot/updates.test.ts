@@ -92,7 +92,13 @@ describe('updates', () => {
 
   const open = (settings = {}) =>
     new StubAutopilot({
-      settings: {services: [service], monitoring: {services: []}, updates: {keepMs: 86_400_000}, ...settings},
+      settings: {
+        timeZone: 'Europe/Berlin',
+        services: [service],
+        monitoring: {services: []},
+        updates: {keepMs: 86_400_000},
+        ...settings,
+      },
       state,
       onWarning: (text: string) => warned.push(text),
       timing: Object.assign(clock, {random: dice(1).next}),
@@ -281,7 +287,7 @@ describe('updates', () => {
     expect(updatesText(many.slice(1))).to.equal('10 updates: p1, p2, p3, p4, p5, p6, p7, p8, p9, p10')
     const [back] = (await new RollbackRuns(autopilot).start([service], OPTIONS)).results
     expect(back).to.have.nested.property('value.time', '2026-01-02T03:04:05.000Z')
-    expect(texts[1]).to.equal('rolled back to the state of 2 Jan, 03:04 UTC')
+    expect(texts[1]).to.equal('rolled back to the state of 2 Jan, 04:04 CET')
     shop.kept = []
     clock.advance(1000)
     expect((await new RollbackRuns(autopilot).start([service], OPTIONS)).results[0]).to.have.nested.property(

@@ -92,7 +92,7 @@ export class FireLab {
 
   get #env(): NodeJS.ProcessEnv {
     const {DOCKER_CONFIG, DOCKER_HOST, PATH} = this.docker.environment
-    return {DOCKER_CONFIG, DOCKER_HOST, PATH: `${this.at('bin')}:${PATH}`, TZ: 'UTC'}
+    return {DOCKER_CONFIG, DOCKER_HOST, PATH: `${this.at('bin')}:${PATH}`}
   }
 
   #logRestic(): void {

@@ -127,7 +127,8 @@ describe('the daily cluster export', () => {
     const isStored = () =>
       fs.existsSync(at('main/_cluster')) && fs.readdirSync(at('main/_cluster')).some((name) => name.endsWith('.json'))
     // The first start only records its time. The second one catches up on the export that was missed since.
-    for (day of [0, 1]) {
+    // It is two days later, because a day can have 25 hours.
+    for (day of [0, 2]) {
       let isWorking = false
       const sleep: typeof systemClock.sleep = (...args) => {
         isWorking = true

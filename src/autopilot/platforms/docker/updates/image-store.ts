@@ -6,8 +6,8 @@ import {inspectImages, runDocker} from '../containers.js'
 import {identifyImage, isTag, type ImageSource} from '../image-identity.js'
 import type {ImageVersions} from './image-age.js'
 
-/** Shell script that prints the ID of each Docker image, or an empty line if the image does not exist. */
-const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
+/** Shell script that prints exactly one line for each Docker image: its ID, or nothing if the image does not exist. */
+const IDS = `for image; do echo "$(docker image inspect --format '{{.Id}}' "$image" 2>/dev/null)"; done`
 const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
 /** Shell script that deletes the given Docker images if they have no tag and no container uses them. */
 const DISCARD = `for id; do

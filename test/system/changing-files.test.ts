@@ -65,7 +65,9 @@ describeAsRoot('Backups of Docker mounts with changing files', function () {
 
   async function restoredData(): Promise<string> {
     fs.rmSync(at('out'), {recursive: true, force: true})
-    await autopilot('backup', 'restore', name, '--to', at('out'))
+    // Redis renames its files as it grows. That can count as a loss, after which a restore asks for the backup.
+    const newest = await autopilot('backup', 'list', name, '--jq', 'max_by(.createdAt).id')
+    await autopilot('backup', 'restore', name, '--backup', newest.trim(), '--to', at('out'))
     return docker.run('find', at('out'), '-type', 'd', '-name', 'data').trim()
   }
 

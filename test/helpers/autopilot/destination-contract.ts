@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {safeTry, type ResultAsync, type Result} from 'neverthrow'
+import {safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
 import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
@@ -53,14 +53,16 @@ export function labelOf(variant: number): Label {
 }
 
 /** Returns the value of a result, and throws its failure otherwise. */
-export async function succeeded<T>(result: PromiseLike<Result<T, Failure>>): Promise<T> {
+export async function succeeded<T>(result: Promise<Result<T, Failure>> | ResultAsync<T, Failure>): Promise<T> {
   return (await result).match(
     (value) => value,
     ({kind, message}) => expect.fail(`${kind}: ${message}`),
   )
 }
 
-export async function failed(result: PromiseLike<Result<unknown, Failure>>): Promise<Failure> {
+export async function failed(
+  result: Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>,
+): Promise<Failure> {
   return (await result).match(
     () => expect.fail('expected a failure'),
     (failure) => failure,

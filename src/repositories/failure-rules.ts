@@ -340,7 +340,9 @@ const RULES: readonly Rule[] = [
     hint: 'The storage does not allow this content type. Choose another storage, or enable the content type on this one',
   },
   {
-    pattern: /No space left on device|not enough (?:free )?space|out of (?:data )?space|insufficient (?:free )?space/i,
+    // On an overcommitted pool, LVM warns of "thin pools running out of space" for every new volume.
+    pattern:
+      /No space left on device|not enough (?:free )?space|(?<!thin pools running )out of (?:data )?space|insufficient (?:free )?space/i,
     kind: 'no-capacity',
     reason: 'storage-full',
     hint: 'Free up space, or choose another storage',

@@ -28,7 +28,7 @@ export const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind'
 
 /** Matches the errors of a node that lacks memory, space, a bridge, an ISO image or a CPU feature, or refuses the VMID. */
 const NODE_FAULT =
-  /cannot allocate memory|out of memory|hugepage|no space left|out of space|bridge '.*' does not exist|:iso\/.* does not exist|KVM virtualisation configured|vcpus allowed per VM|host doesn't support requested features|of the next-id range|guest ID \d+ was used before/i
+  /cannot allocate memory|out of memory|hugepage|no space left|(?<!thin pools running )out of space|bridge '.*' does not exist|:iso\/.* does not exist|KVM virtualisation configured|vcpus allowed per VM|host doesn't support requested features|of the next-id range|guest ID \d+ was used before/i
 
 /**
  * True if a failed restore, start or check is evidence against the backup. A refused request is not, because only

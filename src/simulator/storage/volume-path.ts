@@ -1,3 +1,4 @@
+import {Figures} from '../views/node-figures.js'
 import {storageType} from './types.js'
 import {contentDirectory, parseVolumeName, type VolumeName} from './volume-name.js'
 import {ownName, qcow2Preallocation, storageConfig} from './volumes.js'
@@ -59,12 +60,26 @@ export function linkedBase({parent}: Pick<VolumeRecord, 'parent'>): string | und
   return parent === undefined ? undefined : `../${ownName(parent)}`
 }
 
+/** LVM compares with the size of the volume group, which a simulated pool fills. */
+function overcommitWarnings(world: World, storage: StorageRecord, node: string | undefined): string[] {
+  if (storage.type !== 'lvmthin' || node === undefined) return []
+
+  const promisedBytes = [...world.store.of('volumes').values()]
+    .filter((volume) => volume.storage === storage.storage && volume.node === node)
+    .reduce((sum, {size}) => sum + size, 0)
+  if (promisedBytes <= new Figures(world).storage(storage, node).total) return []
+  return ['  WARNING: You have not turned on protection against thin pools running out of space.']
+}
+
 /** Messages in the task log about a new volume. */
 export function createdLogLines(world: World, volume: VolumeRecord): readonly string[] {
   const storage = storageConfig(world, volume.storage)
   const parsed = parseVolumeName(storage, volume.volid.slice(storage.storage.length + 1))
   const path = pathOf(storage, parsed)
-  if (storage.type === 'lvm' || storage.type === 'lvmthin') return [`  Logical volume "${parsed.name}" created.`]
+  if (storage.type === 'lvm' || storage.type === 'lvmthin') {
+    return [...overcommitWarnings(world, storage, volume.node), `  Logical volume "${parsed.name}" created.`]
+  }
+
   if (storageType(storage.type).layout !== 'file' || volume.format === 'subvol') return []
   const base = volume.parent?.slice(volume.storage.length + 1)
   const preallocation = qcow2Preallocation(storage)

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 
+import {isBackupFault} from '../../../../src/domain/restore-test/blame.js'
 import {taskFailure} from '../../../../src/services/task/causes.js'
 import {plain} from '../../../helpers/cli/plain.js'
 
@@ -49,6 +50,16 @@ describe('the failure of a task', () => {
       expect(plain(failed.hint)).to.match(/^For the full log/)
     })
   }
+
+  it("LVM's routine warning about overcommitment does not mean that the storage is full", () => {
+    const warning = '  WARNING: You have not turned on protection against thin pools running out of space.'
+    const unrelated = failureOf('it broke', warning)
+    expect(unrelated.details).to.include({reason: 'task-failed'})
+    expect(isBackupFault(unrelated)).to.equal(true)
+
+    const full = failureOf('it broke', warning, '  WARNING: Thin pool pve-data-tpool is out of data space.')
+    expect(full.details).to.include({reason: 'storage-full'})
+  })
 
   it('an unrecognized task failure includes the last log lines', () => {
     const failed = failureOf('it broke', 'one', 'two')

@@ -61,6 +61,12 @@ export function migrationErrorIn(log: readonly string[]): string | undefined {
   return line?.replace(/^[\d :-]*(?:ERROR: )?(?:migration aborted \(duration [\d:]+\): )?/, '')
 }
 
+/** Returns why a container's file system did not grow with its volume. Proxmox VE does not count this as a warning. */
+export function resizeErrorIn(log: readonly string[]): string | undefined {
+  const prefix = "Failed to update the container's filesystem: "
+  return log.find((text) => text.startsWith(prefix))?.slice(prefix.length)
+}
+
 export function warningsIn(log: readonly string[]): string[] {
   return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
 }

@@ -6,6 +6,7 @@ import {
   guestOfLine,
   migrationErrorIn,
   relevantLogLines,
+  resizeErrorIn,
   restoreErrorIn,
   warningsIn,
   type LogLine,
@@ -77,6 +78,13 @@ export function withWarnings(
   {onWarning}: Pick<WaitOptions, 'onWarning'>,
 ): TaskReport {
   const warnings = report.outcome === 'warnings' ? warningsIn(log) : []
+  const resizeError = resizeErrorIn(log)
+  if (resizeError !== undefined) {
+    warnings.push(
+      `the volume has grown, but its file system has not (${resizeError}). To try again, grow the disk by a small amount`,
+    )
+  }
+
   for (const text of warnings) onWarning?.(`${what}: ${text}`)
   return warnings.length === 0 ? report : {...report, warnings}
 }

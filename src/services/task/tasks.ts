@@ -96,7 +96,10 @@ export class TaskService extends Service {
           const durationSeconds = Math.round((this.clock.now() - started) / 100) / 10
           const report = {upid: upidText, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
           logEnd(upid, what, report)
-          if (report.outcome !== 'warnings') return ok(report)
+          // A container's resize ends with OK even if its file system did not grow.
+          const mayHideWarning = upid.type === 'resize' && report.outcome === 'ok'
+          if (report.outcome !== 'warnings' && !mayHideWarning) return ok(report)
+
           const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
           return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
         }

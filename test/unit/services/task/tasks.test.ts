@@ -55,6 +55,17 @@ describe('waiting for a task', () => {
     expect(told).to.deep.equal([UPID, undefined])
   })
 
+  it('a resize that ends with OK warns if the file system did not grow', async () => {
+    const {service, tasks} = setUp(ended())
+    tasks.log.returns(okAsync(["Failed to update the container's filesystem: e2fsck failed", 'TASK OK']))
+    const warnings: unknown[] = []
+    const options = {deadline: 1e9, onWarning: (text: unknown) => warnings.push(text)}
+
+    const report = await service.wait(UPID.replace('qmclone', 'resize'), 'resize', options)
+    expect(report._unsafeUnwrap().warnings).to.have.length(1)
+    expect(warnings[0]).to.contain('its file system has not (e2fsck failed)')
+  })
+
   /** Waits for a task of the given duration, and returns the clock. */
   async function waitForTaskOf(durationMs: number): Promise<FakeClock> {
     const {clock, service, tasks} = setUp()

@@ -10,7 +10,7 @@ type DoctorCode =
   | `certificate-${'expired' | 'expiring'}`
   | 'clock-wrong'
   | `disk-${'failing' | 'hot' | 'orphaned' | 'unused' | 'worn'}`
-  | 'guest-disk-full'
+  | `guest-${'disk-full' | 'frozen'}`
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
   | `node-${'outdated' | 'silent' | 'stalled'}`
   | 'permissions-missing'

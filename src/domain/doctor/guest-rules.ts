@@ -53,6 +53,20 @@ export function lockFindings(
   })
 }
 
+/** VMs that QEMU froze because their storage was full or unreachable. They stay frozen after it has recovered. */
+export function frozenGuests(guests: readonly Guest[]): Diagnosis[] {
+  return guests
+    .filter(({status}) => status === 'io-error')
+    .map((guest) => ({
+      code: 'guest-frozen',
+      severity: 'problem',
+      subject: guestArgumentFor(guest, guests),
+      message: 'frozen after a disk error (io-error)',
+      evidence: 'resume it once its storage is available and has free space',
+      fix: homelab`proxmox vm resume ${guestArgumentFor(guest, guests)}`,
+    }))
+}
+
 /** Snapshots that were forgotten or never finished; the automatic ones are left to `snapshot prune`. */
 export function snapshotFindings(
   all: readonly {readonly guest: Guest; readonly set: {readonly snapshots: readonly Snapshot[]}}[],

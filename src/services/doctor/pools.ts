@@ -1,5 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Diagnosis} from '../../domain/doctor/finding.js'
+import {frozenGuests} from '../../domain/doctor/guest-rules.js'
 import {poolFindings} from '../../domain/doctor/hardware-rules.js'
 import {fullStorages, unavailableStorages} from '../../domain/doctor/storage-rules.js'
 import {explains, fullPoolFinding, zfsErrorFindings} from '../../domain/doctor/zfs-rules.js'
@@ -31,7 +32,8 @@ export function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
 }
 
 /**
- * Finds unavailable and full storages. The finding for a full ZFS pool replaces those for its storages.
+ * Finds unavailable and full storages, and the VMs that they froze. The finding for a full ZFS pool replaces those for
+ * its storages.
  * @param selected all checks of this run; `pools` reports full pools if it is one of them
  */
 export function storageHealth(facts: Facts, selected: readonly string[]): ResultAsync<Diagnosis[], Failure> {
@@ -42,6 +44,8 @@ export function storageHealth(facts: Facts, selected: readonly string[]): Result
     const found = unavailableStorages(storages)
     found.push(...fullStorages(storages.filter((storage) => !full.some((pool) => explains(pool, storage)))))
     if (!withPools) for (const pool of full) found.push(fullPoolFinding(pool, yield* facts.onNode()))
-    return ok(found)
+
+    const {guests} = yield* facts.resources()
+    return ok([...found, ...frozenGuests(guests)])
   })
 }

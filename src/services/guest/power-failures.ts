@@ -13,8 +13,11 @@ export function templateRefusal(verb: string, guest: Guest): Failure {
 }
 
 export function resumeInstead(guest: Guest, status: string): Failure {
-  return failure('conflict', `cannot start ${guestLabel(guest)}: it is ${status}`, {
-    hint: prose`To resume it: ${homelab`proxmox vm resume ${guest.name ?? guest.vmid}`}`,
+  const isFrozen = status === 'io-error'
+  const state = isFrozen ? 'frozen after a disk error (io-error)' : status
+  const step = isFrozen ? 'Check that its storage is available and has free space. Then resume it' : 'To resume it'
+  return failure('conflict', `cannot start ${guestLabel(guest)}: it is ${state}`, {
+    hint: prose`${step}: ${homelab`proxmox vm resume ${guest.name ?? guest.vmid}`}`,
     details: {reason: 'is-paused', vmid: guest.vmid, node: guest.node},
   })
 }

@@ -247,7 +247,7 @@ function needsRunning(verb: PowerVerb, {lock}: Guest): boolean {
   return verb !== 'start' && !(verb === 'resume' && lock === 'suspended')
 }
 
-/** True for a suspended VM: the server reports it as running, and refuses to start it. */
+/** True for a suspended or frozen VM: the server reports it as running, and refuses to start it. */
 function mustResume(verb: PowerVerb, status: string): boolean {
-  return verb === 'start' && (status === 'paused' || status === 'suspended')
+  return verb === 'start' && ['io-error', 'paused', 'suspended'].includes(status)
 }

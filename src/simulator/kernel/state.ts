@@ -165,7 +165,7 @@ export interface RunRecord {
   /** Epoch ms. */
   readonly startedAt: number
   /** `prelaunch`: the VM was started only for a backup, and its guest is not running yet. */
-  readonly paused?: true | 'prelaunch'
+  readonly paused?: true | 'io-error' | 'prelaunch'
   /** The configuration at the start of the process. */
   readonly config: GuestConfig
   /** The fault of the disk from which the guest was started. */

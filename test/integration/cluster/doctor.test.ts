@@ -65,6 +65,21 @@ describe('doctor', () => {
     ])
   })
 
+  it('doctor and vm start report a VM that a disk error froze, until it is resumed', async () => {
+    const guests = cluster.simulator.world.store.of('guests')
+    guests.update(100, {run: {...guests.get(100)!.run!, paused: 'io-error'}})
+    await cluster.simulator.advance(60)
+    const {findings} = await examine(['--check', 'storages'])
+    expect(seen(findings)).to.deep.equal(['problem storages: db'])
+    expect((await run(['proxmox', 'vm', 'start', 'db'])).stderr)
+      .to.contain('frozen')
+      .and.contain('vm resume db')
+
+    await run(commandsOf(String(findings[0]!.fix))[0]!)
+    await cluster.simulator.advance(60)
+    expect((await examine(['--check', 'storages'])).findings).to.deep.equal([])
+  })
+
   describe('disks in use', () => {
     const volume = 'local-lvm:vm-9999-disk-0'
     const guests = () => cluster.simulator.world.store.of('guests')

@@ -14,7 +14,7 @@ type DoctorCode =
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
   | `node-${'outdated' | 'silent' | 'stalled'}`
   | 'permissions-missing'
-  | `pool-${'data-errors' | 'degraded' | 'device-errors' | 'failed' | 'full' | 'metadata-full' | 'nearly-full'}`
+  | `pool-${'data-errors' | 'degraded' | 'device-errors' | 'device-failed' | 'failed' | 'full' | 'metadata-full' | 'nearly-full'}`
   | `quorum-${'at-risk' | 'device-offline' | 'lost'}`
   | 'replication-failed'
   | 'server-unreachable'

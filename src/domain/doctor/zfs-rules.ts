@@ -7,7 +7,9 @@ import type {Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 import {ALMOST_FULL, FULL, type StorageOnNode} from './storage-rules.js'
 
-/** Lost data is a problem. Read, write and checksum errors that ZFS could repair are a warning. */
+const FAILED_STATES: ReadonlySet<string> = new Set(['FAULTED', 'REMOVED', 'UNAVAIL'])
+
+/** Lost data is a problem. Errors that ZFS could repair are a warning, and so is a dead cache disk or spare. */
 export function zfsErrorFindings(pool: StoragePool & ZfsErrors, onNode: OnNode): Diagnosis[] {
   const {dataErrors, devices, health, name, node} = pool
   const about = {subject: `pool ${name} on ${node}`, fix: onNode(`zpool status -v ${shellWord(name)}`, node)}
@@ -16,13 +18,32 @@ export function zfsErrorFindings(pool: StoragePool & ZfsErrors, onNode: OnNode):
     return [{...about, code: 'pool-data-errors', severity: 'problem', message: 'data is damaged', evidence}]
   }
 
-  const failing = devices.filter(({checksum, read, write}) => read + write + checksum > 0)
   // `poolFindings` already reports the disks of a pool that is not online.
-  if (failing.length === 0 || health !== 'ONLINE') return []
-  const evidence = failing
-    .map((device) => `${device.name}: ${device.read} read, ${device.write} write, ${device.checksum} checksum errors`)
-    .join('; ')
-  return [{...about, code: 'pool-device-errors', severity: 'warning', message: 'disk errors', evidence}]
+  if (health !== 'ONLINE') return []
+
+  const found: Diagnosis[] = []
+  const dead = devices.filter(({state = ''}) => FAILED_STATES.has(state))
+  if (dead.length > 0) {
+    const evidence = dead.map((device) => `${device.name} is ${device.state}`).join('; ')
+    found.push({...about, code: 'pool-device-failed', severity: 'warning', message: 'failed disk', evidence})
+  }
+
+  const failing = devices.filter((device) => !dead.includes(device) && device.read + device.write + device.checksum > 0)
+  if (failing.length > 0) {
+    const evidence = failing.map(describeErrors).join('; ')
+    found.push({...about, code: 'pool-device-errors', severity: 'warning', message: 'disk errors', evidence})
+  }
+
+  return found
+}
+
+function describeErrors({checksum, name, read, write}: ZfsErrors['devices'][number]): string {
+  return `${name}: ${formatCount(read)} read, ${formatCount(write)} write, ${formatCount(checksum)} checksum errors`
+}
+
+/** Proxmox VE drops the unit of a count such as `2.71K` or `2.71M`. Only a fraction shows that there was one. */
+function formatCount(count: number): string {
+  return Number.isInteger(count) ? String(count) : `at least ${Math.round(count * 1000)}`
 }
 
 /** A ZFS pool that is almost full. */

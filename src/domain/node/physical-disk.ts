@@ -52,6 +52,8 @@ export interface ZfsErrors {
   /** The error counts of each disk and group of disks. */
   readonly devices: readonly {
     readonly name: string
+    /** Absent for a heading, such as `cache` or `spares`. */
+    readonly state?: string
     readonly read: number
     readonly write: number
     readonly checksum: number

@@ -80,6 +80,7 @@ function devicesBelow({children}: Fields): ZfsErrors['devices'] {
   return rows.flatMap((row) => [
     {
       name: asText(row.name) ?? '',
+      ...defined({state: asText(row.state)}),
       read: asNumber(row.read) ?? 0,
       write: asNumber(row.write) ?? 0,
       checksum: asNumber(row.cksum) ?? 0,

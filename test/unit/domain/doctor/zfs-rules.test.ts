@@ -22,6 +22,22 @@ describe('doctor: ZFS pools', () => {
     ])
   })
 
+  for (const [title, device, expected] of [
+    ['a dead cache disk in an online pool is reported once', {state: 'FAULTED', write: 9}, ['sda is FAULTED']],
+    ['a missing spare is reported', {state: 'UNAVAIL'}, ['sda is UNAVAIL']],
+    ['an idle spare is healthy', {state: 'AVAIL'}, []],
+    [
+      'a fraction stands for thousands of errors',
+      {read: 2.71},
+      ['sda: at least 2710 read, 0 write, 0 checksum errors'],
+    ],
+  ] as const) {
+    it(title, () => {
+      const devices = [{name: 'sda', read: 0, write: 0, checksum: 0, ...device}]
+      expect(zfsErrorFindings({...TANK, devices}, onNode).map(({evidence}) => evidence)).to.deep.equal(expected)
+    })
+  }
+
   it("ZFS's reserve does not count as free space", () => {
     const judge = (sizeBytes: number, allocatedBytes: number) =>
       fullPools([{...TANK, sizeBytes, allocatedBytes}], []).map((pool) => fullPoolFinding(pool, onNode))[0]

@@ -58,12 +58,12 @@ describe('disks of nodes', () => {
   })
 
   it('reads the error counts of nested ZFS devices, and ignores a pending feature upgrade', async () => {
-    const children = [{name: 'mirror-0', children: [{name: 'sda', read: 1, write: 2, cksum: 3}]}]
+    const children = [{name: 'mirror-0', children: [{name: 'sda', state: 'FAULTED', read: 1, write: 2, cksum: 3}]}]
     const status = 'Some supported and requested features are not enabled on the pool.'
     const api = proxmoxApi({doRequest: async () => ({errors: 'No known data errors', status, children})})
     const errors = (await new PhysicalDiskRepository({api}).zfsErrors('pve1', 'tank'))._unsafeUnwrap()
     expect(errors.dataErrors).to.equal(undefined)
-    expect(errors.devices).to.deep.include({name: 'sda', read: 1, write: 2, checksum: 3})
+    expect(errors.devices).to.deep.include({name: 'sda', state: 'FAULTED', read: 1, write: 2, checksum: 3})
   })
 
   const conditionOf = async (answer: Record<string, unknown>) => {

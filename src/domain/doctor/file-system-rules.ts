@@ -12,14 +12,18 @@ import type {GuestDisk} from '../device/disks.js'
 const GROWTH = 0.25
 /** A share of the file system. Without this margin, one that hovers at the threshold would alert again and again. */
 const HYSTERESIS = 0.02
+/** An unprivileged container on ext4 is full at this share, even for its root. Measured on Proxmox VE 9.2. */
+const EXT4_USABLE = 0.94
+/** A subvolume counts as having its configured size from this share on, which allows for rounding. */
+const WHOLE_QUOTA = 0.99
 const MAX_NAMES = 5
 
 export interface GuestFileSystems {
   readonly guest: Guest
   /** Empty if the guest could not be read. */
   readonly fileSystems: readonly FileSystemUse[]
-  /** The only disk of a VM. Absent if it has several, or if that is unknown. */
-  readonly disk?: Pick<GuestDisk, 'key' | 'sizeBytes'> | undefined
+  /** The root disk of a container, or the only disk of a VM. Absent if a VM has several, or if that is unknown. */
+  readonly disk?: Pick<GuestDisk, 'key' | 'sizeBytes' | 'volume'> | undefined
 }
 
 interface FullFileSystem extends Diagnosis {
@@ -53,11 +57,14 @@ export function fullFileSystems(
   guests: readonly Guest[],
   ignore: readonly IgnoreRule[],
 ): FullFileSystem[] {
+  // The storage is then at least as full, and has its own finding.
+  if (isLimitedByStorage(reading)) return []
+
   const {fileSystems, guest} = reading
   const full = fileSystems.filter((use) => isAlmostFull(use) && !mayBeFull(guest, use.mountpoint, ignore))
   return full.map(({mountpoint, totalBytes, usedBytes, usedShare}) => {
     const subject = guestArgumentFor(guest, guests)
-    const free = `${formatSize(Math.max(0, totalBytes - usedBytes))} of ${formatSize(totalBytes)} free`
+    const free = describeFreeSpace(reading, totalBytes, usedBytes)
     const disk = diskToGrow(reading, totalBytes)
     const steps =
       disk === undefined
@@ -73,10 +80,31 @@ export function fullFileSystems(
       evidence: guest.type === 'lxc' ? free : `${free}. ${steps}`,
       fix:
         disk === undefined
-          ? homelab`proxmox vm disk list ${subject}`
+          ? homelab`proxmox ${topicOf(guest.type)} disk list ${subject}`
           : homelab`proxmox ${topicOf(guest.type)} disk resize ${subject} ${disk} ${growth}`,
     }
   })
+}
+
+/** A container's volume is either a subvolume, as on ZFS, or an ext4 image. */
+function isSubvolume(volume: string): boolean {
+  return /[:/]subvol-/.test(volume)
+}
+
+/** True if a container's storage runs out before its quota does. Its file system then shrinks, and no resize helps. */
+function isLimitedByStorage({disk, fileSystems}: GuestFileSystems): boolean {
+  if (disk === undefined || !isSubvolume(disk.volume)) return false
+
+  const {sizeBytes = 0} = disk
+  return sizeBytes === 0 || fileSystems.some(({totalBytes}) => totalBytes < sizeBytes * WHOLE_QUOTA)
+}
+
+/** The size of a container includes reserved blocks. A VM's agent has already subtracted them. */
+function describeFreeSpace({disk, guest}: GuestFileSystems, totalBytes: number, usedBytes: number): string {
+  const hasReserve = guest.type === 'lxc' && disk !== undefined && !isSubvolume(disk.volume)
+  const usableBytes = hasReserve ? Math.floor(totalBytes * EXT4_USABLE) : totalBytes
+  const free = `${formatSize(Math.max(0, usableBytes - usedBytes))} of ${formatSize(totalBytes)} free`
+  return hasReserve ? `${free}, not counting the blocks that ext4 reserves` : free
 }
 
 /**
@@ -84,7 +112,7 @@ export function fullFileSystems(
  * the last resize. A larger one is on a device that is passed through.
  */
 function diskToGrow({disk, guest}: GuestFileSystems, fileSystemBytes: number): string | undefined {
-  if (guest.type === 'lxc') return 'rootfs'
+  if (guest.type === 'lxc') return disk?.key
   if (disk?.sizeBytes === undefined) return undefined
   const fillsDisk = fileSystemBytes <= disk.sizeBytes && fileSystemBytes * (1 + GROWTH) > disk.sizeBytes
   return fillsDisk ? disk.key : undefined

@@ -46,24 +46,33 @@ export async function readFileSystems(
 ): Promise<GuestFileSystems[]> {
   const running = guests.filter(({status}) => status === 'running')
   const readings = new Map<number, GuestFileSystems>()
-  for (const guest of running.filter(({type}) => type === 'lxc'))
-    readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest)})
+  const containers = running.filter(({type}) => type === 'lxc')
+  for (const guest of containers) readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest)})
 
-  const askInTurn = async (vms: readonly Guest[], limit: AbortSignal): Promise<void> => {
-    for (const guest of vms) {
+  const askInTurn = async (queue: readonly Guest[], limit: AbortSignal): Promise<void> => {
+    for (const guest of queue) {
       if (limit.aborted) return
       // This entry remains if the time runs out during the request.
-      readings.set(guest.vmid, {guest, fileSystems: []})
-      readings.set(guest.vmid, await readVm(pve, guest))
+      readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest)})
+      readings.set(guest.vmid, guest.type === 'lxc' ? await readContainer(pve, guest) : await readVm(pve, guest))
     }
   }
 
   // A backup needs the agent to freeze and thaw the file systems.
   const vms = running.filter(({lock, type}) => type === 'qemu' && lock !== 'backup')
-  const queues = [...groupBy(vms, ({node}) => node).values()]
+  const queues = [...groupBy([...containers, ...vms], ({node}) => node).values()]
   const askAll = (limit: AbortSignal) => Promise.all(queues.map((queue) => askInTurn(queue, limit)))
   await withTimeLimit(timeoutMs, (limit) => Promise.race([askAll(limit), aborted(limit)]), signal)
   return [...readings.values()].sort((a, b) => byVmid(a.guest, b.guest))
+}
+
+async function readContainer(pve: Pve, guest: Guest): Promise<GuestFileSystems> {
+  const fileSystems = listedFileSystems(guest)
+  if (!fileSystems.some(isAlmostFull)) return {guest, fileSystems}
+
+  const config = await pve.repository(GuestRepository).config(guest)
+  if (config.isErr()) return {guest, fileSystems}
+  return {guest, fileSystems, disk: readDisk('lxc', 'rootfs', String(config.value['rootfs']))}
 }
 
 async function readVm(pve: Pve, guest: Guest): Promise<GuestFileSystems> {

@@ -65,9 +65,12 @@ function bytesReadAtBoot({bootFault}: NonNullable<GuestRecord['run']>): number {
 }
 
 /** Size of a container's volume; while the container is running, that of its file system. */
-function rootSize({config, run}: GuestRecord, size: number): number {
-  const isImage = !/[:/](?:base|sub)vol-|\.subvol/.test(String(config['rootfs']))
-  return run && isImage && size > 0 ? ext4Capacity(size) : size
+function rootSize(guest: GuestRecord, size: number): number {
+  return guest.run && hasRootImage(guest) && size > 0 ? ext4Capacity(size) : size
+}
+
+function hasRootImage({config}: GuestRecord): boolean {
+  return !/[:/](?:base|sub)vol-|\.subvol/.test(String(config['rootfs']))
 }
 
 /**
@@ -78,10 +81,12 @@ export function guestUsage(guest: GuestRecord, nowMs: number, limits?: GuestLimi
   if (!guest.run) return STOPPED
   const {maxmem, maxdisk} = limits ?? guestLimits(guest)
   const uptime = Math.max(1, Math.floor((nowMs - guest.run.startedAt) / 1000))
+  // ext4 reserves the rest.
+  const fullShare = hasRootImage(guest) ? 0.94 : 1
   return {
     cpu: guest.type === 'qemu' ? 0.02 : 0.001,
     mem: Math.floor(maxmem * (guest.type === 'qemu' ? 0.4 : 0.1)),
-    disk: guest.type === 'lxc' ? Math.floor(maxdisk * (guest.behaviour?.isDiskFull ? 1 : 0.1)) : 0,
+    disk: guest.type === 'lxc' ? Math.floor(maxdisk * (guest.behaviour?.isDiskFull ? fullShare : 0.1)) : 0,
     uptime,
     netin: uptime * 64,
     netout: uptime * 16,

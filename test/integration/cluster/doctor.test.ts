@@ -80,6 +80,14 @@ describe('doctor', () => {
     expect((await examine(['--check', 'storages'])).findings).to.deep.equal([])
   })
 
+  it("doctor does not count the reserved blocks of a container's ext4 as free", async () => {
+    await cluster.simulator.faults.add({kind: 'guest-disk-full', vmid: 200})
+    await cluster.simulator.advance(60)
+    const [full] = (await examine(['--check', 'filesystems'])).findings
+    expect(full?.evidence).to.match(/^0 B of .* ext4 reserves$/)
+    expect(full?.fix).to.contain('lxc disk resize dns rootfs')
+  })
+
   describe('disks in use', () => {
     const volume = 'local-lvm:vm-9999-disk-0'
     const guests = () => cluster.simulator.world.store.of('guests')

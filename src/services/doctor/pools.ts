@@ -2,9 +2,13 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Diagnosis} from '../../domain/doctor/finding.js'
 import {frozenGuests} from '../../domain/doctor/guest-rules.js'
 import {poolFindings} from '../../domain/doctor/hardware-rules.js'
-import {fullStorages, unavailableStorages} from '../../domain/doctor/storage-rules.js'
+import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
+import {trimAdvice, trimmableDisks} from '../../domain/doctor/trim-advice.js'
 import {explains, fullPoolFinding, zfsErrorFindings} from '../../domain/doctor/zfs-rules.js'
 import type {Failure} from '../../domain/failure.js'
+import {nameOf} from '../../domain/guest.js'
+import {sentences} from '../../domain/text/advice.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import type {Facts} from './facts.js'
 import {evaluateResults, valuesOf} from './results.js'
@@ -42,10 +46,33 @@ export function storageHealth(facts: Facts, selected: readonly string[]): Result
     const withPools = selected.includes('pools')
     const full = withPools || storages.some(({type}) => type === 'zfspool') ? yield* facts.fullPools() : []
     const found = unavailableStorages(storages)
-    found.push(...fullStorages(storages.filter((storage) => !full.some((pool) => explains(pool, storage)))))
+    const thin = storages.filter(({type}) => type === 'lvmthin')
+    const others = storages.filter(
+      (storage) => !thin.includes(storage) && !full.some((pool) => explains(pool, storage)),
+    )
+    found.push(...fullStorages(others))
+    for (const pool of thin) found.push(...(yield* fullThinPool(facts, pool)))
     if (!withPools) for (const pool of full) found.push(fullPoolFinding(pool, yield* facts.onNode()))
 
     const {guests} = yield* facts.resources()
     return ok([...found, ...frozenGuests(guests)])
+  })
+}
+
+/** Reports a thin pool if it is almost full, with advice on trimming those of its guests that can be read. */
+function fullThinPool(facts: Facts, pool: StorageOnNode): ResultAsync<Diagnosis[], Failure> {
+  const repository = facts.pve.repository(GuestRepository)
+  return safeTry(async function* () {
+    const [finding] = fullStorages([pool])
+    if (finding === undefined) return ok([])
+
+    const {guests} = yield* facts.resources()
+    const disks = yield* facts.ofEach(
+      guests.filter(({node, template}) => node === pool.node && !template),
+      (guest) => repository.config(guest).map((config) => trimmableDisks(guest, config, pool.storage)),
+      nameOf,
+    )
+    const advice = trimAdvice(valuesOf(disks).flat(), guests)
+    return ok([{...finding, evidence: sentences(finding.evidence, ...advice)}])
   })
 }

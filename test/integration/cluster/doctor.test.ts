@@ -88,6 +88,24 @@ describe('doctor', () => {
     expect(full?.fix).to.contain('lxc disk resize dns rootfs')
   })
 
+  it('doctor suggests trimming a full thin pool, and names its VM disks without discard', async () => {
+    const guests = cluster.simulator.world.store.of('guests')
+    const disks = {
+      scsi0: 'local-lvm:vm-100-disk-0,discard=on',
+      scsi1: 'local-lvm:vm-100-disk-1,discard=ignore',
+      scsi2: 'local-lvm:vm-100-disk-2',
+      scsi3: 'nas:100/vm-100-disk-0.qcow2',
+      efidisk0: 'local-lvm:vm-100-disk-3',
+    }
+    guests.update(100, {config: {...guests.get(100)!.config, ...disks}})
+    await cluster.simulator.faults.add({kind: 'storage-full', storage: 'local-lvm', node: 'pve1'})
+    await cluster.simulator.advance(60)
+
+    const [full] = (await examine(['--check', 'storages'])).findings
+    expect(full?.evidence).to.contain('without discard: scsi1 of db, scsi2 of db.')
+    expect(full?.evidence).to.contain('pct fstrim 200').and.contain('vm agent fstrim db')
+  })
+
   describe('disks in use', () => {
     const volume = 'local-lvm:vm-9999-disk-0'
     const guests = () => cluster.simulator.world.store.of('guests')

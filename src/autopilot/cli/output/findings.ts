@@ -2,7 +2,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
-import {namesGuests, findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
+import {namesGuests, findingCounts, isDataLoss, withoutName} from '../../backup/catalog/findings.js'
 import {
   BACKUP_PROBLEMS,
   backupVerdict,
@@ -210,8 +210,9 @@ export async function reportUnprotected(
 }
 
 /** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
-export function problemText({backupDoubt, problem = ''}: ServiceStatus): Prose {
-  return backupDoubt === undefined ? problem : prose`${problem}; ${backupDoubt}`
+export function problemText({backupDoubt, name, problem = ''}: ServiceStatus): Prose {
+  const text = typeof problem === 'string' ? withoutName(problem, name) : problem
+  return backupDoubt === undefined ? text : prose`${text}; ${backupDoubt}`
 }
 
 /** Returns the STATE column of `autopilot status`, such as `ok (1 warning)`. */

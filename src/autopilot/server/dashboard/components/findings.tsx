@@ -1,4 +1,4 @@
-import {canAcknowledge, isDataLoss} from '../../../backup/catalog/findings.js'
+import {canAcknowledge, isDataLoss, withoutName} from '../../../backup/catalog/findings.js'
 import type {FindingStatus} from '../../../backup/catalog/status.js'
 import {leftOutText} from '../../../core/settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
@@ -83,11 +83,6 @@ function restoredText(target: string | undefined): string {
   if (target === undefined) return `Missing files were restored from that backup. ${next}`
   if (target === '/') return `The files were restored from that backup. ${next}`
   return `That backup was restored to ${target}. Move the lost files from there to their original location. ${next}`
-}
-
-/** Removes the name from the start of a message, as the audit writes it, so that the name is not shown twice. */
-function withoutName(message: string, name: string | undefined): string {
-  return name !== undefined && message.startsWith(`${name}: `) ? message.slice(name.length + 2) : message
 }
 
 export function toneOfFinding(finding: FindingStatus): Tone {

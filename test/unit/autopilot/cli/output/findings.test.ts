@@ -1,5 +1,6 @@
 import {expect} from 'chai'
-import {findingLines} from '../../../../../src/autopilot/cli/output/findings.js'
+import type {ServiceStatus} from '../../../../../src/autopilot/backup/catalog/status.js'
+import {findingLines, problemText} from '../../../../../src/autopilot/cli/output/findings.js'
 
 describe('findingLines', () => {
   it('names the service of a finding once', () => {
@@ -7,5 +8,13 @@ describe('findingLines', () => {
     const expected = ['warning [2c093f] db: too old']
     expect(findingLines({...finding, kind: 'audit', message: 'db: too old'}, 'db')).to.deep.equal(expected)
     expect(findingLines({...finding, kind: 'backup-too-old', message: 'too old'}, 'db')).to.deep.equal(expected)
+  })
+})
+
+describe('the problem of a service', () => {
+  it('the status does not repeat the name that its row starts with', () => {
+    const text = (problem: string) => problemText({name: 'app', problem} as ServiceStatus)
+    expect(text('app: the backup shrank')).to.equal('the backup shrank')
+    expect(text('app, db: the job failed')).to.equal('app, db: the job failed')
   })
 })

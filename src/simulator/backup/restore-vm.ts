@@ -26,6 +26,7 @@ import {defaultFormat, findVolume, formatDiskSize, freeVolume, storageOnNode, va
 import {checkReadable, damageLine} from './damage.js'
 import {localTime} from './local-time.js'
 import {checkIdentity, withRestoredIdentity} from '../guest/identity.js'
+import {leaveIfKilled} from './killed-restore.js'
 import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
@@ -157,7 +158,7 @@ async function restore(
   checkBridgeAccess(call, {...contents.config, ...overrides})
   const {volumes, writer} = await restoreDisks(call, task, {archive, path, contents, old})
   const restored = withRestoredIdentity(call, old.config, restoredConfig(call, contents, volumes, overrides))
-  const kept = keptVolumes(call, old, contents)
+  const kept = [...new Set([...keptVolumes(call, old, contents), ...rescan(call, volumes)])]
   task.log('rescan volumes...')
   world.store.of('guests').update(vmid, {
     config: kept.reduce((config, volid) => addUnused(config, volid), restored),
@@ -228,6 +229,7 @@ async function restoreDisks(
   const made = new Map<string, VolumeRecord>()
   try {
     removeReplaced(call, old, contents)
+    if (!call.flag('live-restore')) leaveIfKilled(world, task, call.vmid, {memory: '128'})
     for (const [key, disk] of Object.entries(contents.disks)) {
       const volume = makeDisk(call, contents, key, disk)
       made.set(key, volume)
@@ -338,6 +340,15 @@ function keptVolumes({world, node, vmid}: Call, old: GuestRecord, contents: Back
   return [...unused.map(([, value]) => parseDrive(value).file), ...drives.map(([, {file}]) => file)].filter(
     (volid) => findVolume(world, volid, node)?.vmid === vmid,
   )
+}
+
+/** All other disks with the VMID become unused ones too, even if no configuration named them. */
+function rescan({world, node, vmid}: Call, restored: ReadonlyMap<string, VolumeRecord>): string[] {
+  const attached = new Set([...restored.values()].map(({volid}) => volid))
+  return [...world.store.of('volumes').values()]
+    .filter((volume) => volume.vmid === vmid && volume.content === 'images' && (volume.node ?? node) === node)
+    .map(({volid}) => volid)
+    .filter((volid) => volid.includes('-disk-') && !attached.has(volid))
 }
 
 /**

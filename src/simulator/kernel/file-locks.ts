@@ -62,9 +62,7 @@ export class FileLocks {
       task?.log(' OK')
     }
 
-    try {
-      return await body()
-    } finally {
+    const release = (): void => {
       state.holders--
       for (let next = state.queue[0]; next && mayEnter(state, next.shared, false); next = state.queue[0]) {
         enter(state, next.shared)
@@ -72,6 +70,14 @@ export class FileLocks {
       }
 
       if (state.holders === 0 && this.locks.get(key) === state) this.locks.delete(key)
+    }
+
+    task?.killed.addEventListener('abort', release)
+    try {
+      return await body()
+    } finally {
+      task?.killed.removeEventListener('abort', release)
+      release()
     }
   }
 

@@ -11,6 +11,8 @@ export interface Task {
   readonly node: string
   /** Aborted when the task is stopped; all waits then reject. */
   readonly signal: AbortSignal
+  /** Aborted when the task is killed. Its body never continues, not even with a `finally` block. */
+  readonly killed: AbortSignal
   log(line: string): void
   /** Logs `WARN: text`, and sets the exit status to `WARNINGS: n`. */
   warn(text: string): void
@@ -50,6 +52,7 @@ interface Running {
   readonly done: Promise<void>
   /** Ends the task like SIGKILL. */
   readonly kill: () => void
+  readonly killed: AbortSignal
   /** Timers that the body waits for. */
   readonly timers: Set<Timer>
   readonly fault: TaskFault | undefined
@@ -100,17 +103,28 @@ export class Tasks {
     this.store.of('taskLogs').put(upid, [])
 
     const abort = new AbortController()
+    const killing = new AbortController()
     let ended!: () => void
     const done = new Promise<void>((resolve) => {
       ended = resolve
     })
     const kill = (): void => {
       this.cutOff(upid, running)
+      killing.abort()
       this.recover(start.node)
       ended()
     }
 
-    const running: Running = {abort, done, kill, timers: new Set(), fault, dead: false, waits: 0}
+    const running: Running = {
+      abort,
+      done,
+      kill,
+      killed: killing.signal,
+      timers: new Set(),
+      fault,
+      dead: false,
+      waits: 0,
+    }
     this.running.set(upid, running)
     setImmediate(() => {
       if (!running.dead) void this.run(upid, start.node, running, body).finally(ended)
@@ -134,6 +148,11 @@ export class Tasks {
   /** Stops a running task, like `DELETE …/tasks/{upid}`; does nothing if it has already ended. */
   stop(upid: string): void {
     this.running.get(upid)?.abort.abort(new PveError(500, 'received interrupt'))
+  }
+
+  /** Ends a running task without its cleanup, like the SIGKILL that follows five seconds after a stop. */
+  kill(upid: string): void {
+    this.running.get(upid)?.kill()
   }
 
   /** Resolves when the task has ended. */
@@ -181,6 +200,7 @@ export class Tasks {
       upid,
       node,
       signal,
+      killed: running.killed,
       log,
       warn(text) {
         warnings++

@@ -19,6 +19,7 @@ import {normalOption, optionsOf} from './options.js'
 import {startContainer} from './power.js'
 import {createVolumes, destroyVolumes, freeVolumes} from './volumes.js'
 import {checkIdentity, hasIdentities, withNewIdentity, withRestoredIdentity} from '../guest/identity.js'
+import {leaveIfKilled} from '../backup/killed-restore.js'
 import {writingTo} from '../storage/thin-writes.js'
 
 import type {Call} from '../kernel/call.js'
@@ -243,6 +244,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     if (old && replaces) {
       await destroyVolumes(world, old, task)
       isOldGone = true
+      leaveIfKilled(world, task, vmid, {lock: 'create'})
     }
 
     // Only requested bind mounts are mounted to unpack the archive. Those of the backup are added afterwards.

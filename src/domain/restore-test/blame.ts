@@ -1,5 +1,6 @@
 import {isDamageInLog} from '../backup/damage.js'
 import type {Failure} from '../failure.js'
+import {wasKilled} from '../task/killed.js'
 
 /**
  * Failure kinds caused by credentials, the cluster or this machine. If a restore test fails with one of these, that
@@ -34,7 +35,9 @@ const NODE_FAULT =
  * True if a failed restore, start or check is evidence against the backup. A refused request is not, because only
  * tasks read the backup's data.
  */
-export function isBackupFault({details, kind, message, taskLog = []}: Failure): boolean {
+export function isBackupFault(failed: Failure): boolean {
+  const {details, kind, message, taskLog = []} = failed
+  if (wasKilled(failed) && !isDamageInLog(failed)) return false
   if (kind === 'check-failed') return true
   if (details?.['exitStatus'] === undefined || ENVIRONMENT_FAILURES.has(kind)) return false
   return !NODE_FAULT.test([message, ...taskLog].join('\n'))

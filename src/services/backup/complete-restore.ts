@@ -3,7 +3,7 @@ import {readDisk} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {prose, runOn, type Prose} from '../../domain/text/advice.js'
+import {prose, runOn, sentences, type Prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -63,7 +63,9 @@ export class RestoreCompletion extends Service {
           .move(guest, key, {storage, deleteSource: true})
           .andThen((upid) => guard.waitOk(upid, `move of ${key} of ${guestLabel(guest)} to ${storage}`))
         if (moved.isErr() && hasFilledPool(moved.error)) return err(moved.error)
-        if (moved.isErr()) warnings.push(`${key} was not moved to ${storage}: ${moved.error.message}`)
+        if (moved.isErr()) {
+          warnings.push(sentences(`${key} was not moved to ${storage}: ${moved.error.message}`, moved.error.cleanup))
+        }
       }
 
       return ok({config: yield* guests.config(guest), warnings})

@@ -6,6 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {isUnreadableBackup} from '../../domain/restore-test/blame.js'
 import {RESTORE_FAILED} from '../../domain/restore-test/recorded.js'
 import {reasonOf} from '../../domain/restore-test/rules.js'
+import {wasKilled} from '../../domain/task/killed.js'
 import {homelab, inSequence, prose, sentences} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -42,7 +43,7 @@ export async function withLeftovers(
   const [ifGone, ifLeft] =
     at === undefined
       ? [
-          'Nothing was left behind',
+          !wasKilled(failed) && 'Nothing was left behind',
           prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`}`,
         ]
       : [`The ${noun} ${vmid} was deleted`, `The ${noun} ${vmid} is stopped, and may be incomplete`]
@@ -90,7 +91,13 @@ export async function afterRollback(
   }
 
   const message = `${failed.message}; the rollback failed too: ${rollback.error.message}`
-  const stuck: Failure = {...failed, kind: 'rollback-failed', message, hint: log, details}
+  const stuck: Failure = {
+    ...failed,
+    kind: 'rollback-failed',
+    message,
+    hint: sentences(log, rollback.error.cleanup),
+    details,
+  }
   if (isTaskStillRunning(rollback.error)) return {...rollback.error, kind: stuck.kind, message, details}
   // The guest is intact, and only its start failed.
   if (rollback.error.details?.['restored'] === true) return withKeptCopy(withStartHint(stuck, target), copy)

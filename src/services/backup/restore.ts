@@ -236,6 +236,12 @@ export class BackupRestoreService extends Service {
     if (hasFilledPool(failed))
       return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy, running)
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
+    // A rollback would fail on the lock, or lack the space that the incomplete volume takes.
+    if (copy !== undefined && failed.cleanup !== undefined) {
+      const message = `${failed.message}; ${guestLabel(target)} is incomplete, and cannot be rolled back yet`
+      return withSafetyCopyHint({...failed, kind: 'rollback-failed', message}, copy, running)
+    }
+
     // Without an exit status, the task may still be writing to the disks.
     if (copy !== undefined && failed.details?.['exitStatus'] !== undefined) {
       const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))

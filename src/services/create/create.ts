@@ -335,7 +335,7 @@ function removingOnFailure<T>(
   const remove = async (cause: Failure): Promise<Failure> => {
     const vmid = cause.details?.['vmid']
     // Without a running task and a VMID, nothing was created yet.
-    const isLeft = isTaskStillRunning(cause) || hasFilledPool(cause)
+    const isLeft = isTaskStillRunning(cause) || (hasFilledPool(cause) && cause.cleanup === undefined)
     if (cause.upid === undefined || typeof vmid !== 'number' || !isLeft) return cause
     return pve.service(GuestFinishService).undo(freshGuest(guest, vmid), {at: creation.kind, done: [], cause}, options)
   }

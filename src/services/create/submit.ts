@@ -217,7 +217,7 @@ export class NewGuestService extends Service {
     const {creation, isAnswered, upid, vmid} = running
     const what = creation.describe(vmid)
     options.onStep?.({text: what})
-    const ended = await new PoolGuard(this.pve, creation.writes, options).waitOk(upid, what)
+    const ended = await new PoolGuard(this.pve, creation.writes, options).waitOk(upid, what, vmid)
     if (ended.isErr()) return err(withGuestDetails(ended.error, creation, vmid))
     if (isAnswered || creation.isOurs === undefined) return ended
     return (await creation.isOurs(vmid)).andThen((ours) =>

@@ -4,12 +4,13 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {parseTags, topicOf, type Guest} from '../../domain/guest.js'
 import {isCreationTask} from '../../domain/restore-test/test-guest.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {KILLED} from '../../domain/task/killed.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {DeleteService} from '../guest/delete.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
+import {KilledTaskCleanup} from '../storage/killed-task.js'
 
 export type GuestAddress = Pick<Guest, 'node' | 'type' | 'vmid'>
 
@@ -24,7 +25,7 @@ export class TestGuestRemoval extends Service {
    */
   delete(guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     const {cluster, guests} = this
-    const destroy = () => this.destroy(guest, false, waitOptions)
+    const destroy = () => this.destroy(guest, waitOptions)
     return safeTry(async function* () {
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
@@ -49,7 +50,7 @@ export class TestGuestRemoval extends Service {
     const {guests, pve, taskList} = this
     const {node, type, vmid} = address
     const guest: Guest = {vmid, type, node, status: 'stopped', template: false, tags: []}
-    const destroy = (unreferencedDisks: boolean) => this.destroy(guest, unreferencedDisks, waitOptions)
+    const destroy = () => this.destroy(guest, waitOptions)
     return safeTry(async function* () {
       const read = await guests.config(guest)
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
@@ -58,19 +59,31 @@ export class TestGuestRemoval extends Service {
       const creations = (yield* taskList.list(node, {vmid})).filter(isCreationTask)
       if (creations[0]?.upid !== upid || creations.some(({state}) => state === 'running')) return ok(false)
 
-      // A restore that was killed leaves its disks. Without Datastore.Allocate, they can only be deleted all at once.
-      const disks = yield* await pve.service(DeleteService).unreferenced(guest)
-      const log = disks.length === 0 ? [] : yield* pve.service(TaskService).log(upid)
-      const isOwn = (volume: string) => log.includes(`new volume ID is '${volume}'`)
-      yield* destroy(disks.length > 0 && disks.every(({volume}) => isOwn(volume)))
+      if (creations[0].exitStatus === KILLED) {
+        const {notes, steps} = await pve.service(KilledTaskCleanup).clean(upid)
+        for (const note of notes) waitOptions.onWarning?.(note)
+        if (steps.length > 0) {
+          const cleanup = sentences(
+            ...steps,
+            prose`Then run: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`}`,
+          )
+          return fail('refused', 'this login cannot remove what its killed restore has left', {hint: cleanup, cleanup})
+        }
+      }
+
+      yield* destroy()
       return ok(true)
     })
   }
 
-  private destroy(guest: Guest, unreferencedDisks: boolean, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+  private destroy(guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     return this.pve
       .service(DeleteService)
-      .plan(guest, {unreferencedDisks, stopFirst: true, purge: true}, {backups: undefined, replications: undefined})
+      .plan(
+        guest,
+        {unreferencedDisks: false, stopFirst: true, purge: true},
+        {backups: undefined, replications: undefined},
+      )
       .andThen((plan) => plan.apply(waitOptions))
       .map(() => undefined)
   }

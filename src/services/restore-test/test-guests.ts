@@ -26,6 +26,7 @@ import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js
 import {isRootLogin} from '../node/node-shell.js'
 import {PowerService} from '../guest/power.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {sentences} from '../../domain/text/advice.js'
 import {Service} from '../service.js'
 import {ScreenshotService} from '../shell/screenshot.js'
 import {TaskListService} from '../task/list.js'
@@ -277,7 +278,11 @@ export class TestGuests extends Service {
 
   private async deleteRemains(guest: GuestAddress, upid: string): Promise<void> {
     const deleted = await this.pve.service(TestGuestRemoval).deleteRemains(guest, upid, this.access.waitOptions())
-    warnOnFailure(deleted, `delete the incomplete test guest ${guest.vmid}`, this.access.waitOptions())
+    if (deleted.isOk()) return
+
+    const {cleanup, message} = deleted.error
+    const warning = `could not delete the incomplete test guest ${guest.vmid}: ${message}`
+    this.access.waitOptions().onWarning?.(sentences(warning, cleanup))
   }
 
   /** Deletes a guest after its restore test, like `TestGuestRemoval.delete`. */

@@ -11,6 +11,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
+import {KilledTaskCleanup} from './killed-task.js'
 import {isThick} from './check.js'
 import {importTargets} from '../../domain/device/disks.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -73,8 +74,17 @@ export class PoolGuard extends Service {
   /**
    * Like `TaskService.waitOk`. Also fails with `no-capacity` if the task had to be stopped, or if a pool became full;
    * `hasFilledPool` tells the two apart. Warns if a pool cannot be read.
+   * Cleans up after a task that was killed.
+   * @param vmid the guest that the task creates
    */
-  waitOk(upid: string, what: string): ResultAsync<TaskReport, Failure> {
+  waitOk(upid: string, what: string, vmid?: number): ResultAsync<TaskReport, Failure> {
+    const {volumes} = this.writes
+    const storages = volumes === 'unknown' ? [] : volumes.map(({storage}) => storage)
+    const cleanup = this.pve.service(KilledTaskCleanup)
+    return this.#watch(upid, what).mapErr((failed) => cleanup.after(failed, {vmid, storages}))
+  }
+
+  #watch(upid: string, what: string): ResultAsync<TaskReport, Failure> {
     return this.steps(async function* () {
       const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
         whileRunning: async () => {

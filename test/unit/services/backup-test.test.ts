@@ -15,7 +15,6 @@ import {TestVmidService} from '../../../src/services/backup-test/vmids.js'
 import {DeleteService} from '../../../src/services/guest/delete.js'
 import {GuestService} from '../../../src/services/lookup/guests.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
-import {TestGuestRemoval} from '../../../src/services/restore-test/removal.js'
 import {TaskService} from '../../../src/services/task/tasks.js'
 import {auditFacts, backup, WEB} from '../../helpers/backup/audit-facts.js'
 import {plain} from '../../helpers/cli/plain.js'
@@ -97,21 +96,6 @@ describe('the steps of a backup test', () => {
       const deletion = pve.stub(DeleteService).plan
       expect(await new TestCleanupService(pve).remove({...claim, upid}, {deadline: 0})).to.deep.equal(ok(false))
       expect([planStop.called, deletion.called]).to.deep.equal([false, false])
-    }
-  })
-
-  it('the disks of a killed restore are deleted only if no other disk has its VMID', async () => {
-    const own = {volume: 'lvm:vm-900000-disk-0'}
-    for (const disks of [[own], [own, {volume: 'nas:900000/vm-900000-disk-0.raw'}]]) {
-      const pve = new StubPve()
-      pve.stub(GuestRepository).config.returns(okAsync({}))
-      pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
-      pve.stub(TaskService).log.returns(okAsync([`new volume ID is '${own.volume}'`]))
-      const {plan, unreferenced} = pve.stub(DeleteService)
-      unreferenced.resolves(ok(disks))
-      plan.returns(okAsync({apply: () => okAsync({})} as never))
-      await new TestGuestRemoval(pve).deleteRemains({type: 'qemu', vmid: 900_000, node: 'a'}, 'ours', {deadline: 0})
-      expect(plan.firstCall.args[1].unreferencedDisks).to.equal(disks.length === 1)
     }
   })
 

@@ -202,7 +202,6 @@ describe('test guests', () => {
     const {did, guests, pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
     pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
-    pve.stub(DeleteService).unreferenced.resolves(ok([]))
     for (const details of [
       {leftBehind: true, vmid: 900, node: 'a'},
       {vmid: 901, node: 'a'},

@@ -59,7 +59,8 @@ export function newArchive(
     ...((!storage || !isShared(storage)) && {node}),
     content: 'backup',
     format,
-    size,
+    // A backup server lists the size of a container's files before compression.
+    size: format === 'pbs-ct' ? ARCHIVE_BYTES + data : size,
     used: size,
     ctime,
     vmid: guest.vmid,

@@ -175,7 +175,7 @@ async function writeArchive(
 
   const created = newArchive(dump, guest, disks, ctime)
   const volume = isServer(destination) ? withLostChunk(world, created) : created
-  if (storage && !hasRoom(world, storage, node, volume.size)) failForSpace(task, guest, path)
+  if (storage && !hasRoom(world, storage, node, volume.used)) failForSpace(task, guest, path)
   if (guest.type === 'lxc') task.log(totalsLine(dump, data))
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') task.log('INFO: resuming guest')
   // an archive outside of all storages is not a volume

@@ -103,15 +103,17 @@ async function writeDisks({task, options}: Backup, disks: readonly Disk[]): Prom
     )
   }
 
+  for (const line of transferLines(total, data, seconds)) task.log(line)
+}
+
+/** What vzdump logs after it has read a VM's disks of `total` bytes, of which `data` are not zero. */
+export function transferLines(total: number, data: number, seconds: number): string[] {
   const zero = total - data
-  if (total > 0 && zero > 0)
-    task.log(`INFO: backup is sparse: ${bytes(zero, 2)} (${Math.floor((zero / total) * 100)}%) total zero data`)
+  const sparse = `INFO: backup is sparse: ${bytes(zero, 2)} (${Math.floor((zero / total) * 100)}%) total zero data`
   const whole = Math.floor(seconds)
-  task.log(
-    whole === 0
-      ? `INFO: transferred ${bytes(total, 2)} in <1 seconds`
-      : `INFO: transferred ${bytes(total, 2)} in ${whole} seconds (${bytes(total / whole)}/s)`,
-  )
+  const duration = whole === 0 ? '<1 seconds' : `${whole} seconds (${bytes(total / whole)}/s)`
+  const transferred = `INFO: transferred ${bytes(total, 2)} in ${duration}`
+  return zero > 0 ? [sparse, transferred] : [transferred]
 }
 
 /** Takes the time that tar needs for `data` bytes of a container. */
@@ -121,7 +123,7 @@ export async function saveFiles({task, options}: Backup, data: number): Promise<
 }
 
 /** What tar logs after it has written all `data` bytes. */
-export function totalsLine({options}: Backup, data: number): string {
+export function totalsLine({options}: Pick<Backup, 'options'>, data: number): string {
   const rate = data / Math.max(0.1, tarSeconds(options, data))
   return `INFO: Total bytes written: ${data} (${(data / MIB).toFixed(1)}MiB, ${(rate / MIB).toFixed(0)}MiB/s)`
 }

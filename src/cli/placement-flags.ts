@@ -63,3 +63,11 @@ export const overcommitFlag = {
       'Allow disks larger than the free space on thin-provisioned storage. If the storage fills up, all guests on it stop working.',
   }),
 }
+
+/** For restores, which compare their data with the free space, and not their disks. */
+export const overcommitDataFlag = {
+  overcommit: Flags.boolean({
+    description:
+      'Restore a Proxmox guest although its data does not fit on a thin-provisioned storage. If the storage fills up, all guests on it stop working.',
+  }),
+}

@@ -16,6 +16,7 @@ bridge=${BRIDGE:-}                      # On the new server, for a guest without
 target_node=${TARGET_NODE:-}            # If the new server is a cluster. Default: any node, so all are checked.
 folder=${FOLDER:-.}                     # On this machine, with space for the archive.
 node_access=${NODE_ACCESS:-no}          # With yes, the guest keeps options that give it access to the new node.
+overcommit=${OVERCOMMIT:-no}            # With yes, restore although the data may fill a thin storage of the new server.
 
 old() { homelab proxmox "$@"; }
 new() { homelab --context "$target" proxmox "$@"; }
@@ -108,6 +109,7 @@ print_way_back() {
   [[ -z ${new_vmid:-} ]] || echo "The copy may be running. Stop it first: $on_new stop $new_vmid"
   echo "Start the original, also before you repeat the move: $on_old start $vmid"
   [[ -z ${archive:-} ]] || echo "Before you repeat the move, delete: $archive ${upload:+$upload and any guest $name on $target}"
+  [[ -z ${upload:-} || -n ${new_vmid:-} ]] || echo 'For --storage, set DISK_STORAGE. For --overcommit, set OVERCOMMIT=yes.'
 }
 print_handover() {
   echo "To make the copy start at boot instead of the original: $on_old config set $vmid onboot=no && $on_new config set $new_vmid onboot=yes"
@@ -119,8 +121,9 @@ old "$kind" shutdown "$vmid"
 backup=$(old backup run "$vmid" --storage "$backup_storage" --jq .volume)
 archive=$(old backup download "$backup" --to "$folder" --jq .path)
 upload=$(new backup upload "$archive" ${target_node:+--node "$target_node"} --jq .volume)
+[[ $overcommit == yes ]] || overcommit=
 # There are no bind mounts, so --keep-mounts only keeps raw LXC options, such as ID maps.
-new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts --no-on-boot ${options:+--yes} \
+new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts --no-on-boot ${options:+--yes} ${overcommit:+--overcommit} \
   ${disk_storage:+--storage "$disk_storage"} ${bridge:+--bridge "$bridge"} ${target_node:+--node "$target_node"} --jq .vmid)
 
 # Both guests have the same addresses, so only one may start at boot: the original, until the copy runs.

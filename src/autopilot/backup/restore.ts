@@ -117,13 +117,11 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     return state.transaction(() => {
       const same = this.begun(service, order)
       if (same !== undefined) {
-        // When resuming a recovery, save the target node, storages and bridges again, because the user might have
-        // corrected them since the last attempt.
+        // The latest command decides about the risks, and the user may have corrected the target of a recovery.
+        const {overcommit = false, recovery, skipsSafetyCopy = false} = order
         const recorded = this.unfinished(service).find(({run}) => run === same)?.order
-        if (recorded && order.recovery) this.saveProgress(same, service.name, {...recorded, recovery: order.recovery})
-        // The latest command decides about the safety copy.
-        if (recorded && recorded.skipsSafetyCopy !== order.skipsSafetyCopy)
-          this.saveProgress(same, service.name, {...recorded, skipsSafetyCopy: order.skipsSafetyCopy === true})
+        const latest = defined({overcommit, recovery, skipsSafetyCopy})
+        if (recorded) this.saveProgress(same, service.name, {...recorded, ...latest})
         return same
       }
 
@@ -226,7 +224,19 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
 
   private request(
     service: ServiceSettings,
-    {allowsOtherDisk, as, from: backup, inPlace, missing, part, recovery, skipsSafetyCopy, target, undo}: RestoreJob,
+    {
+      allowsOtherDisk,
+      as,
+      from: backup,
+      inPlace,
+      missing,
+      overcommit,
+      part,
+      recovery,
+      skipsSafetyCopy,
+      target,
+      undo,
+    }: RestoreJob,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
@@ -234,7 +244,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       backup,
       open,
       inPlace,
-      ...defined({allowsOtherDisk, as, missing, part, recovery, skipsSafetyCopy, target, undo}),
+      ...defined({allowsOtherDisk, as, missing, overcommit, part, recovery, skipsSafetyCopy, target, undo}),
       ...flags,
     }
   }

@@ -71,7 +71,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const missing = await this.unwrap(missingStorages(pve, bundle))
     if (missing.length === 0) return []
     const nodeMap = map.filter((entry) => entry.startsWith('node:'))
-    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
+    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], {map: nodeMap}))
     // The storages may be lost too. Their guests then come from the copies, so check SSH before the first change.
     const usesCopies = bundle.destination !== PRIMARY && bundle.guests.length > 0
     const nodes = usesCopies ? (await this.unwrap(pve.repository(Inventory).resources('node'))).nodes : []

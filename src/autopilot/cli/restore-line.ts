@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {textFlag} from '../../cli/flags.js'
+import {overcommitDataFlag} from '../../cli/placement-flags.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -24,6 +25,7 @@ export const placeFlags = {
     description: 'Overwrite a Proxmox guest without backing it up first. If the restore fails, the guest is lost.',
     dependsOn: ['in-place'],
   }),
+  ...overcommitDataFlag,
   path: textFlag('Restore only this file or folder.', 'PATH'),
   'allow-other-disk': Flags.boolean({
     description: 'Restore files although the disk that usually holds them is not mounted.',
@@ -40,7 +42,10 @@ export function restoreLine(service: string, backup: string, flags: PlaceFlags, 
   const isUsed = folder !== undefined && flags.path === undefined && !isEmptyOrNew(folder)
   const values = defined({from: flags.from, path: flags.path, as: flags.as, to: isUsed ? `${folder}-older` : flags.to})
   const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
-  for (const flag of ['in-place', 'allow-other-disk', 'dry-run'] as const) if (flags[flag]) words.push(`--${flag}`)
+  for (const flag of ['in-place', 'allow-other-disk', 'overcommit', 'dry-run'] as const) {
+    if (flags[flag]) words.push(`--${flag}`)
+  }
+
   return homelab`autopilot restore ${service} --backup ${backup} ${words}`
 }
 

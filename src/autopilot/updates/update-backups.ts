@@ -88,7 +88,8 @@ export class UpdateBackups {
    */
   planRestore(service: ServiceSettings, backup: Backup): ResultAsync<string, Failure> {
     const restores = this.autopilot.part(RestoreRuns)
-    const order = {from: backup, inPlace: true}
+    // No estimate of the free space may prevent a rollback.
+    const order = {from: backup, inPlace: true, overcommit: true}
     return restores.preview(service, order, true).map(() => restores.order(service, order))
   }
 

@@ -8,7 +8,7 @@ import {MIB} from '../../domain/units.js'
 import type {RestoreRequest} from '../../services/backup/restore-request.js'
 import {bandwidthFlag, countFlag, duplicateFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
+import {memoryCeilingFlag, newGuestPlacement, overcommitDataFlag} from '../placement-flags.js'
 
 export const restoreFlags = {
   as: textFlag('Restore as a new guest with this name.', 'NAME'),
@@ -41,6 +41,7 @@ export const restoreFlags = {
     'Storage for the restored disks, or OLD:NEW to map one storage to another; repeatable.',
     'STORAGE',
   ),
+  ...overcommitDataFlag,
   start: Flags.boolean({
     allowNo: true,
     description: 'Start the guest after the restore. Default: only if it replaces a running guest.',
@@ -124,6 +125,7 @@ export function restoreRequest(
     ...newGuestPlacement(flags, context),
     ...defined({
       start: flags.start,
+      overcommit: flags.overcommit,
       keepNetwork: flags['keep-network'],
       keepIdentity: flags['keep-identity'],
       // On another server, the path of a bind mount may hold unrelated data.

@@ -18,6 +18,7 @@ import {dataDisks} from '../../autopilot/setup/add/disks.js'
 import {sourceQuestions} from '../../autopilot/setup/recover/questions.js'
 import type {Typed} from '../../cli/ask-missing.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
+import {overcommitDataFlag} from '../../cli/placement-flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -50,6 +51,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     }),
     map: textsFlag('Replace a folder, storage, bridge or node, e.g. storage:local-lvm=local-zfs.', 'KIND:FROM=TO'),
     only: textsFlag('Recover only these services and the services that they depend on.', 'SERVICE'),
+    ...overcommitDataFlag,
     ...dryRunFlag,
     ...confirmFlags,
     'poll-interval': runFlags['poll-interval'],
@@ -70,6 +72,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       source: this.#source(flags),
       map: flags.map ?? [],
       only: (flags.only ?? []).flatMap((names) => names.split(',')),
+      ...(flags.overcommit && {overcommit: true}),
     }
     let opened = await this.unwrap(openRecovery(this.recoveryHost(), request.source))
     let autopilot = await this.openRecovered(opened)

@@ -73,8 +73,12 @@ export default class AutopilotRestore extends AutopilotCommand {
     const flags = {...typed, ...chosen}
     const commandFor = ({id}: Backup): Advice => restoreLine(service.name, id, flags, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
-    if (flags['no-safety-copy'] && !isInCluster(service))
-      await this.warning(`--no-safety-copy has no effect: ${service.name} is not a Proxmox guest`)
+    for (const flag of ['no-safety-copy', 'overcommit'] as const) {
+      if (flags[flag] && !isInCluster(service)) {
+        await this.warning(`--${flag} has no effect: ${service.name} is not a Proxmox guest`)
+      }
+    }
+
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
@@ -86,6 +90,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     const where = defined({
       allowsOtherDisk: flags['allow-other-disk'] || undefined,
       skipsSafetyCopy: flags['no-safety-copy'] || undefined,
+      overcommit: flags.overcommit || undefined,
       as: flags.as,
       target: folder,
     })

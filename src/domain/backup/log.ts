@@ -34,6 +34,8 @@ export interface BackupLog {
 /** rsync can log an error for every file. */
 const MAX_ERROR_LINES = 5
 export const FREEZE_FAILURE = /agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/
+/** Captures the path of an archive, or its name on a backup server. */
+export const ARCHIVE_LINE = /^INFO: creating (?:vzdump|Proxmox Backup Server) archive '(.+)'$/
 const COMMAND_LINE = 'INFO: starting new backup job: vzdump '
 /** vzdump logs the error output of tar, the compressors and the backup client as INFO, or without a level. */
 const COMPLAINT =
@@ -111,7 +113,7 @@ function optionsOf(text: string): Map<string, string> {
 }
 
 function readDetail(entry: Entry, line: string): void {
-  const archive = /^INFO: creating (?:vzdump|Proxmox Backup Server) archive '(.+)'$/.exec(line)?.[1]
+  const archive = ARCHIVE_LINE.exec(line)?.[1]
   if (archive !== undefined) entry.archive = archive
   // vzdump logs this line once the archive has its final name.
   if (/^INFO: archive file size: /.test(line)) entry.complete = true

@@ -58,7 +58,8 @@ export class RestoreCompletion extends Service {
       if (detached.length > 0 && warnings.length === 0 && prepared.plan.parameters['description'] === undefined)
         await set(saved.description === undefined ? {delete: 'description'} : {description: saved.description})
       for (const [key, storage] of misplaced) {
-        const guard = new PoolGuard(pve, {node: guest.node, type: guest.type, volumes: [{storage}]}, options)
+        const volumes = prepared.space.volumes.filter((volume) => volume.storage === storage)
+        const guard = new PoolGuard(pve, {node: guest.node, type: guest.type, volumes}, options)
         const moved = await configs
           .move(guest, key, {storage, deleteSource: true})
           .andThen((upid) => guard.waitOk(upid, `move of ${key} of ${guestLabel(guest)} to ${storage}`))

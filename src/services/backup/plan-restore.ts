@@ -36,11 +36,9 @@ import {TakenCheck} from '../create/taken.js'
 import {cardsOf} from '../../domain/guest/address.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkNotOwnConnection} from './own-connection.js'
-import {isPuttingBack, restoreSpace} from './restore-space.js'
+import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
 
 export const OTHER_STORAGE = prose`Choose a storage for the disks with --storage. See: ${homelab`proxmox storage list`}`
-
-const UNCHECKED: RestoreSpace = {mayNotFit: false, reserves: new Map(), warnings: []}
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'space' | 'warnings'>
 
@@ -92,7 +90,7 @@ export class RestorePreparation extends Service {
         ...base,
         node: request.done.guest.node,
         running: false,
-        space: UNCHECKED,
+        space: uncheckedSpace(base),
         warnings: plan.warnings,
       })
     const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
@@ -104,7 +102,7 @@ export class RestorePreparation extends Service {
   #prepareNew(base: Draft): ResultAsync<PlacedRestore, Failure> {
     return this.steps(async function* () {
       const {backup, plan, request, resources} = base
-      const {allowDuplicate, memoryCeiling, overcommit = true, vmidsOn} = request
+      const {allowDuplicate, memoryCeiling, needsFullSize = false, vmidsOn} = request
       if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
       yield* await this.#checkKeptAddresses(base)
       const inherited = yield* await this.#inheritedAddresses(base)
@@ -121,11 +119,15 @@ export class RestorePreparation extends Service {
       }
       const needs = isPuttingBack(base) ? [] : plan.storages
       const spaces = new Map<string, RestoreSpace>()
-      let isShort = false
+      const spaceCheck = new RestoreSpaceCheck(this.pve, base)
+      const shortages: Failure[] = []
       const shortageOn = async (node: string): Promise<string | undefined> => {
-        const space = await restoreSpace(this.pve, base, node)
-        isShort ||= space.isErr()
-        if (space.isErr()) return space.error.message
+        const space = await spaceCheck.check(node)
+        if (space.isErr()) {
+          shortages.push(space.error)
+          return space.error.message
+        }
+
         spaces.set(node, space.value)
         return undefined
       }
@@ -135,20 +137,23 @@ export class RestorePreparation extends Service {
         async (node) => ({
           ...plan.reach,
           ...(request.recovery !== undefined && {snippets: []}),
-          // `restoreSpace` checks the data that is written, so larger disks are only a warning on thin storage.
-          storages: overcommit ? needs.map((need) => ({...need, writtenBytes: 0})) : needs,
+          // `spaceCheck` covers the data that is written, so larger disks are only a warning on thin storage.
+          storages: needsFullSize ? needs : needs.map((need) => ({...need, writtenBytes: 0})),
           starts: settings.starts,
           obstacle: await shortageOn(node),
         }),
         new Map(),
       )
+      const refusal = shortages.find((shortage) => needsOvercommit(shortage))
+      if (placed.isErr() && refusal !== undefined) return err({...refusal, message: placed.error.message})
+
       const isAbsent = ({storage}: {storage: string}) => resources.storages.every((known) => known.storage !== storage)
-      if (placed.isErr() && (isShort || plan.storages.some(isAbsent)))
+      if (placed.isErr() && (shortages.length > 0 || plan.storages.some(isAbsent)))
         return err({...placed.error, hint: OTHER_STORAGE})
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       const {node, placement, warnings} = yield* placed
-      const space = spaces.get(node) ?? UNCHECKED
+      const space = spaces.get(node) ?? uncheckedSpace(base)
       return ok({
         ...base,
         node,
@@ -191,7 +196,7 @@ export class RestorePreparation extends Service {
           ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
           : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
       if (why !== undefined) return err(cannotInPlace(target, why))
-      // Proxmox VE allocates a container's new volumes before it deletes the old ones.
+      // Proxmox VE allocates a container's new volumes before it deletes the old ones, and then writes the data.
       const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []
       const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})
       if (full !== undefined) return err(full)
@@ -202,8 +207,10 @@ export class RestorePreparation extends Service {
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
       const replaced = replacedVolumes(target, config, saved)
-      const fit = await restoreSpace(this.pve, base, node, target.type === 'qemu' ? replaced : [])
-      const space = yield* fit.mapErr(({message}) => cannotInPlace(target, message))
+      const fit = await new RestoreSpaceCheck(this.pve, {...base, target}, replaced).check(node)
+      const space = yield* fit.mapErr((failed) =>
+        needsOvercommit(failed) ? failed : cannotInPlace(target, failed.message),
+      )
       const volumeWarnings = yield* this.#volumeUse.requireExclusive(
         target,
         replaced,

@@ -10,7 +10,7 @@ import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
 import type {RestoreRoute} from './restore-route.js'
 import type {NodeShell} from '../node/node-shell.js'
-import type {ReserveLimits} from '../../domain/storage/pool-watch.js'
+import type {WrittenVolume} from '../storage/pool-guard.js'
 
 export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   /** A volume, `GUEST@WHEN` or `GUEST`. */
@@ -28,8 +28,10 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   /** Whether the NICs stay connected. Default: false for a clone. */
   readonly keepNetwork?: boolean
   readonly keepMounts?: boolean
-  /** Whether thin storage may be overcommitted. Default: true. */
-  readonly overcommit?: boolean
+  /** Restore although the data does not fit into a thin storage. */
+  readonly overcommit?: boolean | undefined
+  /** Require space for the full disks, even on a thin storage. */
+  readonly needsFullSize?: boolean
   readonly pool?: string
   /** Whether to start the guest. Default: only after an in-place restore of a running guest. */
   readonly start?: boolean
@@ -62,10 +64,10 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
 
 /** How a restore fits into the storages of its node. */
 export interface RestoreSpace {
-  /** True if the estimated data does not fit, so that the user has to confirm the restore. */
-  readonly mayNotFit: boolean
-  /** By storage, for tests and for restores in place. */
-  readonly reserves: ReadonlyMap<string, ReserveLimits>
+  /** True if the restore goes ahead although a storage may fill up. */
+  readonly mayFill: boolean
+  /** What `PoolGuard` watches. */
+  readonly volumes: readonly WrittenVolume[]
   readonly warnings: readonly Prose[]
 }
 

@@ -1,129 +1,259 @@
 import {err, ok, type Result} from 'neverthrow'
-import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {amountText, dataNeed, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {storageOf} from '../../domain/device/disks.js'
-import {fail, type Failure} from '../../domain/failure.js'
-import {MIN_RESERVE_BYTES, type ReserveLimits} from '../../domain/storage/pool-watch.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {POOL_RISK, stopReserve} from '../../domain/storage/pool-watch.js'
 import {formatSize} from '../../domain/text/size.js'
-import {GIB, MIB} from '../../domain/units.js'
+import {GIB} from '../../domain/units.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
-import {insufficientSpace, isThick} from '../storage/check.js'
-import type {TaskWrites} from '../storage/pool-guard.js'
+import {Service} from '../service.js'
+import {insufficientSpace, isThick, StorageCheck} from '../storage/check.js'
+import type {TaskWrites, WrittenVolume} from '../storage/pool-guard.js'
+import {readDataSize} from './data-size.js'
 import type {PreparedRestore, RestoreSpace} from './restore-request.js'
 
-/** The usual ratio of data to its compressed archive. `PoolGuard` covers data that compresses better. */
-const COMPRESSION = 2
 /** What a restore test leaves free, because nobody needs its guest. */
 const TEST_RESERVE = {share: 0.05, minBytes: 5 * GIB}
-/** The least reserve of a restore in place. */
-const IN_PLACE_RESERVE_BYTES = 256 * MIB
 
-type Restore = Pick<PreparedRestore, 'backup' | 'kind' | 'plan' | 'request' | 'type'>
+/** Introduces `--overcommit` in a hint. */
+export const RESTORE_ANYWAY = 'To restore anyway, which puts every guest on the storage at risk'
+
+type Restore = Pick<PreparedRestore, 'backup' | 'kind' | 'plan' | 'request' | 'resources' | 'target' | 'type'>
+
+/** A storage that a restore writes to. */
+interface Pool extends StorageState {
+  readonly node: string
+  readonly freeBytes: number
+  /** The full size of the new disks; 0 for a container volume without a limit. */
+  readonly diskBytes: number
+  /** The other storages of the node that can hold the disks. */
+  readonly others: readonly StorageState[]
+}
+
+/** How a restore that is not refused uses a pool. By default, it is never stopped. */
+interface Verdict extends Pick<WrittenVolume, 'reserveBytes' | 'writtenBytes'> {
+  /** Why the pool may fill up. */
+  readonly risk?: string | undefined
+}
 
 /** True if a restore puts a guest's safety copy back, which no estimate and no guard may prevent. */
 export function isPuttingBack({backup, kind, request}: Restore): boolean {
   return request.isRollback === true || (backup.safetyCopy === true && kind !== 'copy')
 }
 
-/**
- * Compares a restore with the free space of a node. Fails with `no-capacity` if not even the archive fits. For a restore
- * test, it also fails if the estimated data does not fit, or if a storage cannot be read.
- * @param freed the volumes that Proxmox VE deletes before it allocates the new ones
- */
-export async function restoreSpace(
-  pve: Pve,
-  restore: Restore,
-  node: string,
-  freed: readonly DeletedVolume[] = [],
-): Promise<Result<RestoreSpace, Failure>> {
-  const {backup, plan, request} = restore
-  const isTest = request.isIsolatedLater === true
-  const space = {mayNotFit: false, reserves: new Map<string, ReserveLimits>(), warnings: [] as string[]}
-  const content = [...new Set(plan.storages.map((need) => need.content))]
-  const states = await pve.repository(NodeStorageRepository).list(node, content).unwrapOr([])
-  for (const {bytes = 0, storage} of plan.storages) {
-    const state = states.find((candidate) => candidate.storage === storage)
-    if (state?.freeBytes === undefined) {
-      const unread = `cannot read the free space of storage "${storage}" on node ${node}`
-      if (isTest) return fail('no-capacity', unread)
-      space.warnings.push(`${unread}, so the restore cannot be stopped before that storage is full`)
-      continue
-    }
+/** True for a refusal that `--overcommit` overrides. */
+export function needsOvercommit({details}: Failure): boolean {
+  return details?.['needsOvercommit'] === true
+}
 
-    if (restore.kind === 'in-place' && !isPuttingBack(restore)) {
-      // A guest whose data has not grown must come back, even if the pool was already below the usual reserve.
-      space.reserves.set(storage, {minBytes: 0, maxBytes: Math.max(IN_PLACE_RESERVE_BYTES, state.freeBytes / 2)})
-      if (state.freeBytes < MIN_RESERVE_BYTES && !isThick(state))
-        space.warnings.push(
-          `storage "${storage}" is almost full, so the restore may be stopped after it has deleted the old disks`,
-        )
-    }
-
-    const freeBytes = state.freeBytes + freedBytes(state, freed)
-    // A container volume without a size limit has the size 0.
-    const diskBytes = bytes || Infinity
-    if (diskBytes <= freeBytes) continue
-    const archiveBytes = plan.storages.length === 1 && !isOnServer(restore) ? (backup.sizeBytes ?? 0) : 0
-    const overflow = insufficientSpace({...state, freeBytes}, node, archiveBytes)
-    if (overflow !== undefined && !isPuttingBack(restore)) return err(overflow)
-
-    const dataBytes = estimateData(restore, bytes) ?? (isTest ? maxData(restore, state) : undefined)
-    const reserveBytes = isTest ? testReserve(state) : MIN_RESERVE_BYTES
-    if (isTest) space.reserves.set(storage, {minBytes: reserveBytes, maxBytes: reserveBytes})
-    const neededBytes = dataBytes === undefined ? 0 : Math.min(diskBytes, dataBytes) + reserveBytes
-    if (neededBytes <= freeBytes) continue
-    const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the data and a reserve need about ${formatSize(neededBytes)}`
-    if (isTest) return fail('no-capacity', shortage, {details: {reason: 'storage-full'}})
-    space.mayNotFit = !isPuttingBack(restore)
-    const outcome = space.mayNotFit
-      ? 'The restore is stopped if the storage is about to fill up'
-      : 'The restore of a safety copy is never stopped, so free up space first'
-    space.warnings.push(`${shortage}. ${outcome}`)
-  }
-
-  return ok(space)
+/** The space of a restore whose task has already ended. */
+export function uncheckedSpace({plan}: Restore): RestoreSpace {
+  return {mayFill: false, volumes: plan.storages, warnings: []}
 }
 
 /** What `PoolGuard` watches during a restore. */
 export function restoreWrites(prepared: PreparedRestore): TaskWrites {
-  const {node, plan, space, type} = prepared
-  // Disks that are moved after the restore first go to the storage of the largest one.
-  const hasMoves = Object.keys(plan.moves).length > 0
-  const volumes = plan.storages.map(({bytes, storage}) => ({
-    storage,
-    bytes: hasMoves ? totalBytes(prepared) : bytes,
-    reserve: space.reserves.get(storage),
-  }))
+  const {node, request, space, type} = prepared
   return {
     node,
     type,
-    volumes,
+    volumes: space.volumes,
     neverStops: isPuttingBack(prepared),
-    isStoppedByCaller: prepared.request.isIsolatedLater === true,
+    isStoppedByCaller: request.isIsolatedLater === true,
   }
 }
 
-/** An upper limit, because LVM-thin and ZFS do not list how much space a volume takes. */
-function freedBytes({storage, usedBytes = Infinity}: StorageState, freed: readonly DeletedVolume[]): number {
-  const own = freed.filter(({volume}) => storageOf(volume) === storage)
-  const diskBytes = own.reduce((sum, {sizeBytes = 0}) => sum + sizeBytes, 0)
-  return Math.min(usedBytes, diskBytes)
+/**
+ * Decides before a restore whether it fits, and whether it may be stopped
+ * (docs/guides/cluster/snapshots-and-backups.md, "If space is tight").
+ */
+export class RestoreSpaceCheck extends Service {
+  #size: Promise<DataSize | undefined> | undefined
+
+  /** @param replaced the volumes that Proxmox VE deletes before it writes the data */
+  constructor(
+    pve: Pve,
+    private readonly restore: Restore,
+    private readonly replaced: readonly DeletedVolume[] = [],
+  ) {
+    super(pve)
+  }
+
+  /** Fails with `no-capacity` if the data does not fit on the node. A restore test also fails if that cannot be read. */
+  async check(node: string): Promise<Result<RestoreSpace, Failure>> {
+    const {plan, request} = this.restore
+    const content = [...new Set(plan.storages.map((need) => need.content))]
+    const states = await this.pve.repository(NodeStorageRepository).list(node, content).unwrapOr([])
+    const volumes: WrittenVolume[] = []
+    const warnings: string[] = []
+    for (const {bytes = 0, storage} of plan.storages) {
+      const state = states.find((candidate) => candidate.storage === storage)
+      if (state?.freeBytes === undefined) {
+        const unread = `cannot read the free space of storage "${storage}" on node ${node}`
+        if (request.isIsolatedLater === true) return fail('no-capacity', unread)
+
+        warnings.push(`${unread}, so the data may not fit`)
+        volumes.push({storage, bytes, reserveBytes: 0})
+        continue
+      }
+
+      // Disks that are moved after the restore first go to the storage of the largest one.
+      const takesAll = Object.keys(plan.moves).length > 0 && storage === plan.parameters['storage']
+      const diskBytes = takesAll ? totalBytes(this.restore) : bytes
+      const others = states.filter((other) => other !== state)
+      const verdict = await this.#judge({...state, freeBytes: state.freeBytes, node, diskBytes, others})
+      if (verdict.isErr()) return err(verdict.error)
+
+      const {reserveBytes = 0, risk, writtenBytes} = verdict.value
+      volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes})
+      if (risk !== undefined) warnings.push(`${risk}. ${POOL_RISK}`)
+    }
+
+    return ok({mayFill: warnings.length > 0, volumes, warnings})
+  }
+
+  async #judge(pool: Pool): Promise<Result<Verdict, Failure>> {
+    const {kind, plan, request, type} = this.restore
+    const {diskBytes, freeBytes, node} = pool
+    const isTest = request.isIsolatedLater === true
+    if (diskBytes > 0 && diskBytes <= freeBytes) {
+      const keepsReserve = isTest && diskBytes + testReserve(pool) <= freeBytes
+      return ok(keepsReserve ? {reserveBytes: testReserve(pool)} : {})
+    }
+
+    if (kind !== 'in-place') {
+      // The choice of the node refuses disks that cannot be allocated.
+      const reserved = await this.pve
+        .service(StorageCheck)
+        .reservationShortage(pool, node, type === 'qemu' ? diskBytes : 0)
+      if (isThick(pool) || reserved !== undefined) return ok({})
+    } else if (isThick(pool)) {
+      const full = insufficientSpace({...pool, freeBytes: freeBytes + this.#maxFreedBytes(pool)}, node, diskBytes)
+      return full === undefined || isPuttingBack(this.restore) ? ok({}) : err(full)
+    }
+
+    const size = await (this.#size ??= this.#readSize())
+    const bytesPerStorage = plan.storages.map(({bytes = 0}) => bytes)
+    const need = size && dataNeed(size, {type, storageType: pool.type, diskBytes, bytesPerStorage})
+    if (isTest) return this.#judgeTest(pool, need)
+    if (size && need && this.#isRefused(pool, need)) return err(this.#refusal(pool, need, size))
+    if (kind === 'in-place' || isPuttingBack(this.restore)) return ok(this.#judgeReplacement(pool, need))
+    return ok(this.#judgeNewGuest(pool, need))
+  }
+
+  #readSize(): Promise<DataSize | undefined> {
+    const {backup, resources} = this.restore
+    const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
+    return readDataSize(this.pve, backup, backup.shared ? online : [backup.node])
+  }
+
+  #isRefused(pool: Pool, need: DataNeed): boolean {
+    const {overcommit, recovery} = this.restore.request
+    if (overcommit === true || isPuttingBack(this.restore)) return false
+
+    // After a disaster, a guess must not keep a guest from coming back.
+    const bytes = recovery === undefined ? need.bytes : need.minBytes
+    return bytes > pool.freeBytes + this.#maxFreedBytes(pool)
+  }
+
+  #judgeNewGuest(pool: Pool, need: DataNeed | undefined): Verdict {
+    const {request, resources} = this.restore
+    const reserveBytes = stopReserve(resources.nodes, pool.node)
+    if (need === undefined) {
+      const isStoppable = request.overcommit !== true && pool.freeBytes > reserveBytes
+      return isStoppable ? {reserveBytes} : {risk: this.#riskText(pool, need)}
+    }
+
+    const fits = need.bytes <= pool.freeBytes
+    const risk = this.#riskText(pool, need)
+    if (need.isKnown) return fits ? {writtenBytes: need.bytes} : {risk}
+
+    // A restore that is expected to reach the reserve would be stopped although it fits.
+    const expectedBytes = fits ? need.bytes : need.archiveBytes
+    if (expectedBytes + reserveBytes > pool.freeBytes) return {risk}
+    return fits ? {reserveBytes} : {reserveBytes, risk}
+  }
+
+  /** A restore that replaces a guest is never stopped, because the old disks are gone by then. */
+  #judgeReplacement(pool: Pool, need: DataNeed | undefined): Verdict {
+    // Proxmox VE knows only the use of a running container's root volume.
+    const hasRoot = this.#replacedOn(pool).some(({key}) => key === 'rootfs')
+    const usedBytes = hasRoot ? (this.restore.target?.diskUsedBytes ?? 0) : 0
+    if (need === undefined || need.bytes > pool.freeBytes + usedBytes) return {risk: this.#riskText(pool, need)}
+    return need.isKnown ? {writtenBytes: need.bytes} : {}
+  }
+
+  #judgeTest(pool: Pool, need: DataNeed | undefined): Result<Verdict, Failure> {
+    const cacheBytes = need?.isKnown === true ? 0 : stopReserve(this.restore.resources.nodes, pool.node)
+    const reserveBytes = Math.max(testReserve(pool), cacheBytes)
+    const neededBytes = (need?.bytes ?? maxData(this.restore, pool)) + reserveBytes
+    if (neededBytes <= pool.freeBytes) return ok({reserveBytes})
+
+    const needs = `the data and a reserve need ${amountText(neededBytes, need?.isKnown === true)}`
+    return fail('no-capacity', `${this.#freeText(pool)}, but ${needs}`, {details: {reason: 'storage-full'}})
+  }
+
+  #refusal(pool: Pool, need: DataNeed, size: DataSize): Failure {
+    const {freeBytes, node, storage} = pool
+    const other = pool.others.find((state) => hasSpace(this.restore, state, size))
+    const shortage = `${this.#freeText(pool)}, but the data needs ${amountText(need.bytes, need.isKnown)}`
+    const message = other === undefined ? shortage : `${shortage}; storage "${other.storage}" has enough space`
+
+    // A full pool cannot allocate a volume.
+    const canOverride = freeBytes + this.#maxFreedBytes(pool) > 0
+    const advice = `Free up space, or choose another storage with --storage ${other?.storage ?? 'NAME'}`
+    return failure('no-capacity', message, {
+      hint: canOverride ? `${advice}. ${RESTORE_ANYWAY}, add --overcommit` : 'Free up space, or choose another storage',
+      details: {
+        reason: 'storage-full',
+        storage,
+        node,
+        freeBytes,
+        neededBytes: need.bytes,
+        needsOvercommit: canOverride,
+      },
+    })
+  }
+
+  #riskText(pool: Pool, need: DataNeed | undefined): string {
+    const data = need === undefined ? 'has an unknown size' : `needs ${amountText(need.bytes, need.isKnown)}`
+    return `${this.#freeText(pool)}, and may fill up: the data ${data}`
+  }
+
+  #freeText(pool: Pool): string {
+    const freedBytes = this.#maxFreedBytes(pool)
+    const freed = freedBytes === 0 ? '' : ` plus at most ${formatSize(freedBytes)} from the old disks`
+    return `storage "${pool.storage}" has ${formatSize(pool.freeBytes)} free on node ${pool.node}${freed}`
+  }
+
+  /** An upper limit, because LVM-thin and ZFS do not list how much space a volume takes. */
+  #maxFreedBytes(pool: Pool): number {
+    // A container volume without a size limit has the size 0.
+    const sizes = this.#replacedOn(pool).map(({sizeBytes}) => (sizeBytes === 0 ? Infinity : (sizeBytes ?? 0)))
+    const diskBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
+    return Math.min(pool.usedBytes ?? Infinity, diskBytes)
+  }
+
+  #replacedOn({storage}: Pool): DeletedVolume[] {
+    return this.replaced.filter(({volume}) => storageOf(volume) === storage)
+  }
 }
 
-/** Estimates the data in `diskBytes` of a guest's disks. For a VM, a backup server reports only the size of the disks. */
-function estimateData(restore: Restore, diskBytes: number): number | undefined {
-  const {sizeBytes, volume} = restore.backup
-  if (sizeBytes === undefined || (isOnServer(restore) && restore.type === 'qemu')) return undefined
-  const isCompressed = !isOnServer(restore) && !/\.(?:tar|vma)$/.test(volume)
-  const share = diskBytes === 0 ? 1 : diskBytes / totalBytes(restore)
-  return sizeBytes * share * (isCompressed ? COMPRESSION : 1)
+/** True if a storage can take the whole guest. */
+function hasSpace(restore: Restore, state: StorageState, size: DataSize): boolean {
+  const {type} = restore
+  const diskBytes = totalBytes(restore)
+  const need = dataNeed(size, {type, storageType: state.type, diskBytes, bytesPerStorage: [diskBytes]})
+  const mayReserve = isThick(state) || (type === 'qemu' && state.type.startsWith('zfs'))
+  return state.active && (mayReserve ? diskBytes : need.bytes) <= (state.freeBytes ?? 0)
 }
 
-/** The original cannot hold more data than its whole storage. */
-function maxData({plan}: Restore, {storage, usedBytes = Infinity}: StorageState): number {
+/** The original cannot hold more data than its disks, or than its whole storage. */
+function maxData({plan}: Restore, {diskBytes, storage, usedBytes = Infinity}: Pool): number {
   const isOnStorage = Object.values(plan.saved.values).some((value) => value.startsWith(`${storage}:`))
-  return isOnStorage ? usedBytes : Infinity
+  return Math.min(diskBytes || Infinity, isOnStorage ? usedBytes : Infinity)
 }
 
 function testReserve(state: StorageState): number {
@@ -132,8 +262,4 @@ function testReserve(state: StorageState): number {
 
 function totalBytes({plan}: Restore): number {
   return plan.storages.reduce((sum, {bytes = 0}) => sum + bytes, 0)
-}
-
-function isOnServer({backup}: Restore): boolean {
-  return parseBackupVolume(backup.volume)?.server === true
 }

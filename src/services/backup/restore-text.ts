@@ -41,11 +41,13 @@ export function restoreQuestion({
   space,
   target,
 }: Partial<PreparedRestore>): {question: string; name?: string} | undefined {
-  if (target !== undefined) return {question: `Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
-  const risks: string[] = []
-  if (needsConsent.length > 0) risks.push(`The upload can take over the node (${settingNames(needsConsent)}).`)
-  if (space?.mayNotFit === true) risks.push('The data may not fit.')
-  return risks.length === 0 ? undefined : {question: `${risks.join(' ')} Restore anyway?`}
+  if (target !== undefined) {
+    const risk = space?.mayFill === true ? 'The storage may fill up. ' : ''
+    return {question: `${risk}Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
+  }
+
+  if (needsConsent.length === 0) return undefined
+  return {question: `The upload can take over the node (${settingNames(needsConsent)}). Restore anyway?`}
 }
 
 /** The first step of a restore over a running guest, which may be the VPN gateway or the tunnel that the login uses. */

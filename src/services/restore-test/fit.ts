@@ -25,14 +25,14 @@ export class FitService extends Service {
    * for the data. Fails like `BackupRestoreService.plan`.
    */
   async plan(saved: Readonly<Record<string, string>>, request: RestoreRequest): Promise<Result<Fit, Failure>> {
-    const whole = await this.restores.plan({...request, overcommit: false})
+    const whole = await this.restores.plan({...request, needsFullSize: true})
     if (whole.isOk()) return ok({plan: whole.value, lessMemory: undefined})
     if (!['no-capacity', 'refused'].includes(whole.error.kind)) return err(whole.error)
 
     const isVm = parseBackupVolume(request.backup)?.type === 'qemu'
     const memory = isVm ? memoryOverrides(saved, await this.freeMemory(request)) : {}
     const settings = {...request.settings, options: {...request.settings.options, ...memory}}
-    const reduced = await this.restores.plan({...request, settings, overcommit: true})
+    const reduced = await this.restores.plan({...request, settings})
     if (reduced.isErr()) return err(reduced.error)
 
     const missingBytes = savedMemory(saved) - savedMemory({...saved, ...memory})

@@ -2,7 +2,7 @@ import {err, ok, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {GuestType} from '../../domain/guest.js'
-import {POOL_FILLED, PoolWatch, type ReserveLimits} from '../../domain/storage/pool-watch.js'
+import {POOL_FILLED, POOL_RISK, PoolWatch, stopReserve} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -21,16 +21,19 @@ export interface WrittenVolume {
   readonly storage: string
   /** Its full size; absent or 0 if that is unknown. */
   readonly bytes?: number | undefined
-  readonly reserve?: ReserveLimits | undefined
+  /** The size of its data, if that is known. */
+  readonly writtenBytes?: number | undefined
+  /** The free space at which the task is stopped; 0 for never. By default, the first reading decides. */
+  readonly reserveBytes?: number | undefined
 }
 
 /** What a task writes to the storages of one node. */
 export interface TaskWrites {
   readonly node: string
   readonly type: GuestType
-  /** `unknown` for the task of an earlier process. Every storage that loses space is then watched. */
+  /** `unknown` for the task of an earlier process. It is never stopped, but no storage may fill up. */
   readonly volumes: readonly WrittenVolume[] | 'unknown'
-  /** Set for a task that must run to its end. A full pool is still a failure. */
+  /** Set for a task that not even the user should stop. */
   readonly neverStops?: boolean
   /** Set if the caller stops the task when the wait ends early. */
   readonly isStoppedByCaller?: boolean
@@ -44,12 +47,14 @@ export function importWrites(
   return {node, type, volumes: importTargets(options).map((storage) => ({storage}))}
 }
 
-const RISK = 'If it fills up, all guests on it stop working'
+/** Each reading runs `lvs` on the node, so a pool is read less often for a task that is never stopped. */
+const INTERVAL_MS = {stoppable: 1000, other: 5000}
 export const NO_SPACE_HINT = prose`Free up space, or choose another storage. See: ${homelab`proxmox storage list`}`
 
 /**
- * Waits for one task that copies disks, and stops it before it fills a thin storage. Proxmox VE does not: the writes of
- * all guests in the pool fail, and the task can still end with OK (docs/proxmox/backups.md, "Restoring to a thin pool").
+ * Waits for one task that copies disks, and checks that it has not filled a thin storage: the writes of all guests in
+ * the pool then fail, and the task can still end with OK. A stop is the last resort, because the pool's figures lag
+ * (docs/proxmox/backups.md, "Restoring to a thin pool").
  */
 export class PoolGuard extends Service {
   readonly #pools = new Map<string, PoolWatch>()
@@ -66,8 +71,8 @@ export class PoolGuard extends Service {
     super(pve)
     if (writes.volumes === 'unknown') return
     for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
-      const diskBytes = volumes.reduce((sum, {bytes = 0}) => sum + bytes, 0)
-      this.#pools.set(storage, new PoolWatch(diskBytes, volumes[0]?.reserve))
+      const maxBytes = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
+      this.#pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
     }
   }
 
@@ -89,6 +94,7 @@ export class PoolGuard extends Service {
       const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
         whileRunning: async () => {
           if (this.clock.now() >= this.#nextReadMs) await this.#read()
+          await this.#chooseReserves()
           await this.#stopIfNeeded(upid)
           return Math.max(0, this.#nextReadMs - this.clock.now())
         },
@@ -123,25 +129,41 @@ export class PoolGuard extends Service {
     for (const state of states) {
       if (isThick(state)) this.#pools.delete(state.storage)
       else if (volumes === 'unknown' && !this.#pools.has(state.storage))
-        this.#pools.set(state.storage, new PoolWatch(0))
+        this.#pools.set(state.storage, new PoolWatch(0, 0))
     }
 
     const now = this.clock.now()
     for (const [storage, pool] of this.#pools) {
       // An inactive storage reports 0 for all figures.
       const {freeBytes, totalBytes = 0} = states.find((state) => state.storage === storage) ?? {}
-      if (freeBytes !== undefined && totalBytes > 0) pool.add(freeBytes, now)
+      if (freeBytes !== undefined && totalBytes > 0) pool.add(freeBytes)
       else if (volumes !== 'unknown' && this.options.signal?.aborted !== true)
         this.#warn(
           `could not read the free space of ${this.#label(storage)} during the task. Check that it is not full`,
         )
-      this.#nextReadMs = Math.min(this.#nextReadMs, now + pool.intervalMs)
+      const intervalMs = pool.isStoppable ? INTERVAL_MS.stoppable : INTERVAL_MS.other
+      this.#nextReadMs = Math.min(this.#nextReadMs, now + intervalMs)
+    }
+  }
+
+  /** Decides whether a task without a size can be stopped. Inside the reserve, it would be stopped at once. */
+  async #chooseReserves(): Promise<void> {
+    for (const [storage, pool] of this.#pools) {
+      if (pool.reserveBytes !== undefined || !pool.mayNotFit) continue
+
+      const {nodes} = await this.cluster.resources('node').unwrapOr({nodes: []})
+      const reserveBytes = stopReserve(nodes, this.writes.node)
+      pool.reserveBytes = pool.freeBytes > reserveBytes ? reserveBytes : 0
+      if (pool.reserveBytes === 0) {
+        const state = `${this.#label(storage)} has only ${formatSize(pool.freeBytes)} free`
+        this.#warn(`${state}, so the task cannot be stopped in time. ${POOL_RISK}`)
+      }
     }
   }
 
   async #stopIfNeeded(upid: string): Promise<void> {
     const found = [...this.#pools].find(([, pool]) => pool.needsStop)
-    if (found === undefined || this.#shortage !== undefined || this.writes.neverStops === true) return
+    if (found === undefined || this.#shortage !== undefined) return
     const [storage, {freeBytes}] = found
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) this.#shortage = {storage, freeBytes}
@@ -200,7 +222,7 @@ export class PoolGuard extends Service {
     const tight = [...this.#pools].filter(([, {isTight}]) => isTight)
     for (const [storage, {freeBytes}] of tight) {
       const state = `${this.#label(storage)} has ${formatSize(freeBytes)} free`
-      this.#warn(`${state}, and is not watched while the task continues. ${RISK}`)
+      this.#warn(`${state}, and is not watched while the task continues. ${POOL_RISK}`)
     }
 
     return tight.length > 0

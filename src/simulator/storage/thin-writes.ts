@@ -9,9 +9,15 @@ import type {World} from '../kernel/world.js'
 /** A step writes at most this share of the free space, so that only a tight pool costs many steps. */
 const STEP_SHARE = 1 / 32
 const MIN_STEP_BYTES = 32 * MIB
+/** The page cache holds this many seconds of writing, in at most this share of the available memory. */
+const CACHE_SECONDS = 30
+const CACHE_SHARE = 1 / 5
+/** The sleeps of a task do not add up to its duration exactly. */
+const ROUNDING_SECONDS = 0.001
 
 /**
- * Empties new volumes on LVM-thin, and returns a task whose next `seconds` of work write their data. Data that the pool
+ * Empties new volumes on LVM-thin, and returns a task whose next `seconds` of work write their data. The data reaches
+ * the pool late, through the node's page cache, which is written out at the end and after a stop. Data that the pool
  * has no space for is lost without an error (docs/proxmox/backups.md, "Restoring to a thin pool").
  */
 export function writingTo<T extends Pick<Task, 'sleep'>>(
@@ -29,7 +35,20 @@ export function writingTo<T extends Pick<Task, 'sleep'>>(
   const freeBytes = ({node = '', storage}: VolumeRecord) =>
     new Figures(world).storage(storageConfig(world, storage), node).avail
   const dataAfter = ({used}: VolumeRecord, time: number) => Math.round(used * Math.min(1, time / seconds))
+  const {maxmem, mem} = new Figures(world).node(world.node(thin[0]?.node ?? ''))
+  const lagSeconds = Math.min(CACHE_SECONDS, ((maxmem - mem) * CACHE_SHARE) / bytesPerSecond)
   let passed = 0
+  let flushed = 0
+
+  const flushUntil = (time: number): void => {
+    for (const volume of thin) {
+      const added = Math.min(freeBytes(volume), dataAfter(volume, time) - dataAfter(volume, flushed))
+      const current = records.get(volumeKey(volume))
+      if (current && added > 0) records.update(volumeKey(volume), {used: current.used + added})
+    }
+
+    flushed = Math.max(flushed, time)
+  }
 
   const sleep = async (duration: number): Promise<void> => {
     let left = duration
@@ -37,15 +56,16 @@ export function writingTo<T extends Pick<Task, 'sleep'>>(
       const free = Math.min(...thin.map(freeBytes))
       const stepBytes = free === 0 ? Infinity : Math.max(MIN_STEP_BYTES, free * STEP_SHARE)
       const step = Math.min(left, stepBytes / bytesPerSecond)
-      await task.sleep(step)
-      for (const volume of thin) {
-        const added = Math.min(freeBytes(volume), dataAfter(volume, passed + step) - dataAfter(volume, passed))
-        const current = records.get(volumeKey(volume))
-        if (current && added > 0) records.update(volumeKey(volume), {used: current.used + added})
+      try {
+        await task.sleep(step)
+      } catch (error) {
+        flushUntil(passed)
+        throw error
       }
 
       passed += step
       left -= step
+      flushUntil(passed + ROUNDING_SECONDS >= seconds ? seconds : passed - lagSeconds)
     } while (left > 0)
   }
   return {...task, sleep}

@@ -2,6 +2,7 @@ import {once} from 'node:events'
 import {expect} from 'chai'
 import {GIB} from '../../../src/domain/units.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
+import {setOptions} from '../../../src/simulator/guest/guests.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {Figures} from '../../../src/simulator/views/node-figures.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
@@ -10,12 +11,12 @@ import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** These timers run beside each request, and must not move the clock. */
 const SLOW_ANSWER_MS = [10_000, 15_000]
-const SHOP = {name: 'shop', memory: '512', agent: '1', boot: 'order=scsi0', scsi0: 'thin:vm-500-disk-0,size=16G'}
-const FILES = {hostname: 'files', ostype: 'debian', unprivileged: 1, rootfs: 'thin:vm-600-disk-0,size=16G'}
+const SHOP = {name: 'shop', memory: '512', agent: '1', boot: 'order=scsi0', scsi0: 'thin:vm-500-disk-0,size=32G'}
+const FILES = {hostname: 'files', ostype: 'debian', unprivileged: 1, rootfs: 'thin:vm-600-disk-0,size=32G'}
 
 /**
  * A cluster with the pool `thin`, which holds the stopped VM `shop` (500) and container `files` (600) on pve1. Each has
- * a disk of 16 GiB with 4 GiB of data. Time passes only while a command sleeps.
+ * a disk of 32 GiB with 4 GiB of data. Time passes only while a command sleeps.
  */
 export class ThinPoolLab {
   readonly home = new ConfigFolder()
@@ -72,11 +73,24 @@ export class ThinPoolLab {
     return outcome.stdout + outcome.stderr
   }
 
-  /** Backs up a guest, and then empties it. The default archive is so small that the estimate is far too low. */
+  /** Backs up a guest, and then empties it. The default archive is so small that a guess is far too low. */
   async backUp(guest: string, archiveGib = 0.25): Promise<void> {
     await this.expectExit(0, `backup run ${guest} --storage nas`)
     this.editVolumes('nas', {size: archiveGib * GIB})
     this.editVolumes('thin', {used: GIB / 8})
+  }
+
+  /** Empties the logs of all tasks, so that the size of a backup's data is a guess. */
+  loseLogs(): void {
+    const {store} = this.cluster.simulator.world
+    for (const {upid} of store.of('tasks').values()) store.of('taskLogs').put(upid, [])
+  }
+
+  /** Makes the configured disks of both guests smaller than the data in their backups. */
+  shrinkDisks(): void {
+    const {world} = this.cluster.simulator
+    setOptions(world, 500, {scsi0: 'thin:vm-500-disk-0,size=512M'})
+    setOptions(world, 600, {rootfs: 'thin:vm-600-disk-0,size=512M'})
   }
 
   /** Changes the volumes of both guests on a storage. */

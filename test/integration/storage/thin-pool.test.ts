@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {GIB} from '../../../src/domain/units.js'
+import {addBackupServer} from '../../helpers/backup/backup-server.js'
 import {ThinPoolLab} from './thin-pool-lab.js'
 
 interface Route {
@@ -9,7 +10,7 @@ interface Route {
   /** A command to run first. */
   readonly given?: string
   readonly pool?: {readonly node?: string; readonly storage?: string}
-  /** GiB that the route needs in addition to the usual data and reserve. */
+  /** GiB that the route needs in addition to the usual data. */
   readonly moreGib?: number
   /** The exit code in a pool that is too small. Default: 8. */
   readonly exitCode?: number
@@ -22,11 +23,11 @@ const RECOVER = 'autopilot recover --storage nas --yes'
 const ROUTES: readonly Route[] = [
   {line: COPY, backup: 'files'},
   {line: 'backup restore shop --as copy --node pve1', backup: 'shop'},
-  {line: 'backup restore files --in-place --yes', backup: 'files', exitCode: 11},
-  {line: 'backup restore shop --in-place --yes', backup: 'shop', exitCode: 11},
-  {line: 'backup test files --node pve1 --yes', backup: 'files', moreGib: 4, exitCode: 9},
+  {line: 'backup restore files --in-place --yes', backup: 'files'},
+  {line: 'backup restore shop --in-place --yes', backup: 'shop'},
+  {line: 'backup test files --node pve1 --yes', backup: 'files', moreGib: 5, exitCode: 9},
   {line: 'autopilot restore shop --as copy', backup: 'shop', given: 'storage set thin --nodes pve1'},
-  {line: 'autopilot restore shop --in-place --yes', backup: 'shop', exitCode: 11},
+  {line: 'autopilot restore shop --in-place --yes', backup: 'shop'},
   {line: RECOVER, backup: 'shop', given: 'vm delete shop --yes', pool: {node: 'pve2'}, exitCode: 9},
   {line: 'vm clone shop copy --overcommit'},
   {line: 'lxc clone files copy --overcommit'},
@@ -56,29 +57,120 @@ describe('tasks that write to a thin pool', () => {
   afterEach(() => lab.stop())
 
   for (const {backup, exitCode = 8, given, line, moreGib = 0, pool} of ROUTES) {
-    const prepare = async (freeGib: number): Promise<void> => {
-      if (backup !== undefined) await lab.backUp(backup)
+    const isInPlace = line.includes('--in-place')
+    const isTest = line.startsWith('backup test')
+    const prepare = async (freeGib: number, {archiveGib = 0.25, dataGib = 4, hasLog = true} = {}): Promise<void> => {
+      lab.editVolumes('thin', {used: dataGib * GIB})
+      if (backup !== undefined) await lab.backUp(backup, archiveGib)
+      // The old disks count as free space at their full size.
+      if (isInPlace) lab.shrinkDisks()
       if (given !== undefined) await lab.expectExit(0, given)
+      if (!hasLog) lab.loseLogs()
       await lab.clock.sleep(20_000)
-      lab.leave(freeGib + moreGib, pool)
+      lab.leave(freeGib, pool)
     }
 
-    it(`${line} is stopped before it fills a pool that is too small`, async () => {
-      await prepare(3)
-      expect(await lab.expectExit(exitCode, line)).to.match(/was stopped: storage ".+" on pve. had only/)
-      expect(lab.minFreeBytes).to.be.above(0)
-      expect(lab.freeBytes, 'the space is free again').to.be.closeTo((3 + moreGib) * GIB, GIB / 4)
+    if (isInPlace) {
+      it(`${line} is not stopped at the reserve if its guess is far too low`, async () => {
+        await prepare(29, {dataGib: 28, hasLog: false})
+        await lab.expectExit(0, line)
+      })
+    } else {
+      it(`${line} is stopped in time in a large pool if it writes far more than expected`, async () => {
+        await prepare(16, {dataGib: 30, hasLog: false})
+        const output = await lab.expectExit(exitCode, line)
+        expect(output).to.match(/was stopped: storage ".+" on pve. had only/)
+        expect(lab.minFreeBytes).to.be.above(0)
+      })
+    }
+
+    if (backup === undefined) {
+      if (moreGib > 0) continue
+
+      it(`${line} warns, and is not stopped, if it starts inside the reserve`, async () => {
+        await prepare(2, {dataGib: 1.5})
+        expect(await lab.expectExit(0, line)).to.contain('cannot be stopped in time')
+      })
+      continue
+    }
+
+    it(`${line} is not stopped if its data is known to fit`, async () => {
+      await prepare(22 + moreGib, {dataGib: 20})
+      await lab.expectExit(0, line)
+      expect(lab.minFreeBytes).to.be.within(GIB, (3 + moreGib) * GIB)
     })
 
-    it(`${line} succeeds in a tight pool that suffices`, async () => {
-      await prepare(5.5)
-      await lab.expectExit(0, line)
-      expect(lab.minFreeBytes).to.be.within(GIB, (2 + moreGib) * GIB)
+    it(`${line} starts no task if its data is known not to fit`, async () => {
+      await prepare(3)
+      const output = await lab.expectExit(isTest ? 9 : 8, line)
+      expect(output)
+        .to.match(/has 3 GiB free.* needs? (?:about|at least) \d/)
+        .and.not.to.contain('guess')
+      expect(lab.restores()).to.deep.equal([])
+      if (isTest) return
+
+      expect(output).to.match(/every guest on the storage at risk[^]*--overcommit/)
+      expect(await lab.expectExit(exitCode, `${line} --overcommit`)).to.contain('ran out of space')
+      expect(lab.restores()).to.deep.equal(['OK'])
+    })
+
+    it(`${line} ${line === RECOVER ? 'warns' : 'starts no task'} if its guess does not fit`, async () => {
+      await prepare(5, {archiveGib: 3.5, hasLog: false})
+      expect(await lab.expectExit(line === RECOVER ? 0 : exitCode, line)).to.contain('(a guess)')
+      expect(lab.restores()).to.deep.equal(line === RECOVER ? ['OK'] : [])
     })
   }
 
+  it('a guess that fits only inside the reserve is a warning for a restore, and skips a test', async () => {
+    await lab.backUp('files')
+    lab.loseLogs()
+    lab.leave(5.75)
+    await lab.expectExit(9, 'backup test files --node pve1 --yes')
+    expect(await lab.expectExit(0, COPY)).to.contain('may fill up')
+  })
+
+  for (const [archiveGib, text] of [
+    [9, 'was stopped'],
+    [15, 'ran out of space'],
+  ] as const) {
+    it(`an overridden guess counts as its archive: with ${archiveGib} of 17 GiB, the restore ${text}`, async () => {
+      lab.editVolumes('thin', {used: 30 * GIB})
+      await lab.backUp('files', archiveGib)
+      lab.loseLogs()
+      lab.leave(17)
+      expect(await lab.expectExit(8, `${COPY} --overcommit`)).to.contain(text)
+    })
+  }
+
+  it('a VM without a size is stopped at the reserve, except with --overcommit', async () => {
+    lab.editVolumes('thin', {used: 28 * GIB})
+    addBackupServer(lab.cluster)
+    await lab.expectExit(0, 'backup run shop --storage pbs')
+    lab.loseLogs()
+    lab.leave(28.5)
+    await lab.expectExit(0, 'backup restore shop --as forced --node pve1 --overcommit')
+    lab.leave(16)
+    expect(await lab.expectExit(8, 'backup restore shop --as copy --node pve1')).to.contain('was stopped')
+  })
+
+  it('a refusal names a storage that has enough space', async () => {
+    await lab.backUp('files')
+    lab.leave(3)
+    const output = await lab.expectExit(8, `${COPY} --yes`)
+    await lab.expectExit(0, `${COPY} ${/--storage [\w-]+/.exec(output)?.[0]}`)
+  })
+
+  it('the autopilot prints the command that overrides its refusal', async () => {
+    await lab.backUp('shop')
+    await lab.expectExit(0, 'storage set thin --nodes pve1')
+    lab.leave(4.1)
+    const output = await lab.expectExit(8, 'autopilot restore shop --as copy')
+    await lab.expectExit(0, `${/autopilot restore .* --as copy --overcommit/.exec(output)?.[0]}`)
+  })
+
   it('after Ctrl-C, the command warns, and the restore fills the pool and still ends with OK', async () => {
     await lab.backUp('files')
+    lab.loseLogs()
     lab.leave(3)
     const running = lab.run(COPY)
     lab.whenRestore(undefined, () => running.signal('SIGINT'))
@@ -90,6 +182,7 @@ describe('tasks that write to a thin pool', () => {
   for (const line of [COPY, 'lxc clone files copy --overcommit']) {
     it(`after Ctrl-C, ${line} --start does not advise to start a guest that may lack data`, async () => {
       await lab.backUp('files')
+      lab.loseLogs()
       lab.leave(3)
       const running = lab.run(`${line} --start`)
       lab.cluster.intercept = ({path}) => {
@@ -108,44 +201,32 @@ describe('tasks that write to a thin pool', () => {
     expect(await lab.expectExit(0, 'lxc clone files tight --overcommit --no-wait')).to.contain('not watched')
   })
 
-  it('a restore that fits alone is stopped if another task takes the space', async () => {
-    await lab.backUp('files')
-    lab.leave(20)
-    lab.whenRestore(undefined, () => lab.leave(3))
-    expect(await lab.expectExit(8, COPY)).to.contain('was stopped')
-    expect(lab.minFreeBytes).to.be.above(0)
-  })
-
-  for (const line of ['backup restore shop --as copy', 'autopilot restore shop --as copy']) {
-    it(`${line} needs --yes if the estimate does not fit`, async () => {
-      await lab.backUp('shop', 3.5)
-      await lab.expectExit(0, 'storage set thin --nodes pve1')
-      lab.leave(6)
-      expect(await lab.expectExit(2, line)).to.match(/need about 8 GiB[^]*--yes/)
-      expect(lab.restores()).to.deep.equal([])
-      await lab.expectExit(0, `${line} --yes`)
-    })
-  }
-
   it('a VM is restored in place in a full pool, because its old disks make space', async () => {
     await lab.backUp('shop', 2)
     lab.editVolumes('thin', {used: 6 * GIB})
     lab.leave(0)
-    expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).not.to.contain('need about')
+    expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).to.contain('may fill up')
   })
 
-  it('a VM whose data has not grown is restored in place with less than the usual reserve', async () => {
-    await lab.backUp('shop', 2)
+  it('a container is restored in place in the space of its old volume, with a warning beyond its known use', async () => {
+    const line = 'backup restore files --in-place --stop --yes'
+    await lab.backUp('files', 3)
+    await lab.expectExit(0, 'lxc start files')
     lab.editVolumes('thin', {used: 4 * GIB})
+    lab.leave(2)
+    expect(await lab.expectExit(0, line)).not.to.contain('may fill up')
     lab.leave(0.5)
-    expect(await lab.expectExit(0, 'backup restore shop --in-place --yes')).to.contain('almost full')
+    expect(await lab.expectExit(0, line)).to.contain('may fill up')
   })
 
-  it('a safety copy is put back although it uses the reserve', async () => {
-    await lab.backUp('shop')
+  it('a safety copy is put back although its estimate does not fit', async () => {
+    await lab.backUp('files')
     lab.editVolumes('thin', {used: 3 * GIB})
     lab.leave(0.25)
-    expect(await lab.expectExit(11, 'backup restore shop --in-place --yes')).to.contain('restored from its safety copy')
+    await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzrestore'})
+    expect(await lab.expectExit(11, 'backup restore files --in-place --yes')).to.contain(
+      'restored from its safety copy',
+    )
   })
 
   it('a pool that is full at the end fails a restore, and the printed command puts the safety copy back', async () => {
@@ -189,8 +270,7 @@ describe('tasks that write to a thin pool', () => {
     const running = lab.run('autopilot restore shop --in-place --yes')
     lab.whenRestore(undefined, () => running.signal('SIGINT'))
     await running
-    expect(await lab.expectExit(8, 'autopilot resume')).to.contain('was stopped')
-    expect(lab.minFreeBytes).to.be.above(0)
+    expect(await lab.expectExit(8, 'autopilot resume')).to.contain('ran out of space')
   })
 
   it('a pool that cannot be read is a warning for a restore, and skips a test', async () => {
@@ -202,7 +282,7 @@ describe('tasks that write to a thin pool', () => {
       data: '[]',
       times: 'always',
     })
-    expect(await lab.expectExit(0, COPY)).to.contain('cannot be stopped before that storage is full')
+    expect(await lab.expectExit(0, COPY)).to.contain('the data may not fit')
     expect(await lab.expectExit(9, 'backup test files --node pve1 --yes')).to.contain('cannot read the free space')
   })
 })

@@ -80,6 +80,8 @@ export interface RestoreTarget {
   readonly allowsOtherDisk?: boolean
   /** True to overwrite a Proxmox guest without backing it up first. */
   readonly skipsSafetyCopy?: boolean
+  /** True to restore a Proxmox guest although its data does not fit on a thin storage. */
+  readonly overcommit?: boolean
   /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string
   /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */
@@ -162,7 +164,7 @@ export interface RestorePlan {
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
   readonly missingEntries?: readonly FileEntry[]
-  /** The confirmation prompt, if the restore overwrites data or may not fit. The user has to type `name`. */
+  /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }
 

@@ -9,11 +9,15 @@ import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import {RESTORE_ANYWAY} from '../../../services/backup/restore-space.js'
 import {DeleteService} from '../../../services/guest/delete.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {unreadable} from '../../core/drivers/payload.js'
 import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
 import {followRestore, type Attempt} from './restore-guest.js'
+
+/** The hint for a guest that a recovery skips, because its data does not fit. */
+export const RECOVERY_SPACE_HINT = `Free up space, or choose another storage with --map storage:OLD=NEW. ${RESTORE_ANYWAY}, add --overcommit`
 
 /** Fails with `vmid-conflict` if a guest has the VMID. */
 export function checkVmidFree(pve: Pve, vmid: number): ResultAsync<void, Failure> {
@@ -73,6 +77,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
         options: {},
       },
       recovery: {without},
+      overcommit: attempt.request.overcommit,
       ssh,
       testRecord,
       ...(isRestored && {done: {task, guest}}),

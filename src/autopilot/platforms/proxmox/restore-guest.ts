@@ -22,7 +22,7 @@ import {OTHER_STORAGE} from '../../../services/backup/plan-restore.js'
 import {sentences, homelab, prose} from '../../../domain/text/advice.js'
 
 interface GuestChoice
-  extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'testRecord'> {
+  extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'overcommit' | 'testRecord'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
   /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
@@ -51,7 +51,7 @@ export function planGuestRestore(
   volume: string,
   choice: GuestChoice,
 ): ReturnType<BackupRestoreService['plan']> {
-  const {as, isCheckedLater, pool, safetyCopy = true, ssh, start, testRecord} = choice
+  const {as, isCheckedLater, overcommit, pool, safetyCopy = true, ssh, start, testRecord} = choice
   const vmid = parseBackupVolume(volume)?.vmid
   return safeTry(async function* () {
     const found = await pve.service(GuestService).find(...guestSelector(service))
@@ -66,7 +66,7 @@ export function planGuestRestore(
       safetyCopy: inPlace && safetyCopy,
       live: false,
       settings: {storage: {from: new Map()}, options: {}},
-      ...defined({isCheckedLater, ssh, start, testRecord}),
+      ...defined({isCheckedLater, overcommit, ssh, start, testRecord}),
       ...(!inPlace && defined({pool})),
       ...(isGone && defined({vmid})),
       ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
@@ -122,7 +122,7 @@ export function guestToOverwrite(
 export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failure> {
   const {context, options, pool, pve, request, service, ssh, testRecord, volume} = attempt
   const {before, task} = context.progress
-  const {as, inPlace} = request
+  const {as, inPlace, overcommit} = request
   const guests = pve.service(GuestService)
   return safeTry(async function* () {
     const original = inPlace ? await guests.find(...guestSelector(service)) : undefined
@@ -145,7 +145,7 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
       pool,
       ssh,
       testRecord,
-      ...defined({as, start}),
+      ...defined({as, overcommit, start}),
     })
     return plan.apply(options)
   })
@@ -173,6 +173,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     context.onProgress({before})
     const choice = {
       inPlace: true,
+      overcommit: request.overcommit,
       ssh,
       testRecord,
       safetyCopy: request.skipsSafetyCopy !== true && (!hasBegun || mayBeRolledBack),

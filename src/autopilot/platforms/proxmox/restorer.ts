@@ -11,6 +11,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {otherGuestWarning} from '../../../services/backup/in-place.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
+import {needsOvercommit, RESTORE_ANYWAY} from '../../../services/backup/restore-space.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import {
   restoredText,
@@ -32,7 +33,7 @@ import {shortBackupId} from '../../backup/catalog/selection.js'
 import {outcomeOf} from '../../core/settings/run.js'
 import {deployAllows, type ServiceSettings} from '../../core/settings/settings.js'
 import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
-import {checkVmidFree, recoverGuest} from './recover-guest.js'
+import {checkVmidFree, recoverGuest, RECOVERY_SPACE_HINT} from './recover-guest.js'
 import {guestToOverwrite, planGuestRestore, restoreGuest, withOwnFlags} from './restore-guest.js'
 import {guestTester} from './sandbox.js'
 import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
@@ -41,7 +42,7 @@ import {nodeShell} from './volume-files.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -49,7 +50,9 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   // When a restore needs root, the default error suggests setting up SSH. That would not help if
   // `deploy.restore_as_root` is off, so point to that setting instead.
-  const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
+  const explain = async (failed: RestoreFailure, request: RestoreRequest): Promise<RestoreFailure> => {
+    if (needsOvercommit(failed)) return {...failed, hint: overcommitHint(service, request)}
+
     // A deployed autopilot does not see the tests that ran on the user's machine.
     if (failed.details?.['reason'] === 'no-independent-safety-copy' && (await isDeployed(autopilot))) {
       const test = prose`If this is the newest backup, test it first: ${homelab`autopilot backup test ${service.name} --full`}`
@@ -69,10 +72,25 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
 
   return {
     capabilities: {toFolder: false, asNewGuest: true, hasFiles: service.type === 'lxc'},
-    planRestore: (request) => plan(autopilot, service, request).mapErr(explain),
-    restore: (request, context) => restore(autopilot, service, request, context).mapErr(explain),
+    planRestore: (request) => plan(autopilot, service, request).mapErr((failed) => explain(failed, request)),
+    restore: (request, context) =>
+      restore(autopilot, service, request, context).mapErr((failed) => explain(failed, request)),
     tester: guestTester(service, autopilot),
   }
+}
+
+/** Has the whole command, because the dashboard and `resume` lack the flag. */
+function overcommitHint({name}: ServiceSettings, request: RestoreRequest): Prose {
+  const {as, backup, inPlace, recovery, skipsSafetyCopy} = request
+  if (recovery !== undefined) return RECOVERY_SPACE_HINT
+
+  const flags = as === undefined ? [] : ['--as', as]
+  if (inPlace) flags.push('--in-place')
+  if (skipsSafetyCopy === true) flags.push('--no-safety-copy')
+  return sentences(
+    prose`Free up space, or restore the archive directly to another storage: ${homelab`proxmox backup restore --help`}`,
+    prose`${RESTORE_ANYWAY}: ${homelab`autopilot restore ${name} --backup ${backup.id} ${flags} --overcommit`}`,
+  )
 }
 
 function plan(
@@ -94,6 +112,7 @@ function plan(
     if (volume !== undefined) {
       const {prepared, preview, warnings} = yield* planGuestRestore(pve, service, volume, {
         ...choice,
+        overcommit: request.overcommit,
         pool,
         safetyCopy: request.skipsSafetyCopy !== true,
         testRecord: autopilot.testRecord,

@@ -6,7 +6,7 @@ import {interfaceName} from '../../../domain/resource/network/interface-order.js
 import type {Pve} from '../../../repositories/pve.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import {Readers} from '../../../services/resource/read.js'
-import {checkCapacity, checkPrivileges} from './cluster/capacity.js'
+import {checkCapacity, checkPrivileges, fitData} from './cluster/capacity.js'
 import {toDesired} from './cluster/desired.js'
 import {planHostFirewalls, type Client} from './cluster/firewall.js'
 import {bridgesOf, planGuest, volumesOf, type PlannedGuest} from './cluster/guests.js'
@@ -26,6 +26,8 @@ export interface ClusterRequest {
   readonly guests: readonly SavedGuest[]
   /** The values of the `--map` flag, which replace the lost cluster's node, storage and bridge names with new ones. */
   readonly map: readonly string[]
+  /** Also restore guests whose data does not fit on a thin storage. */
+  readonly overcommit?: boolean | undefined
   /**
    * SSH access to the nodes. The recovery uses it to check folders and devices, and to restore guest settings that need
    * root. Without SSH, the affected guests are either skipped or restored without those settings.
@@ -64,9 +66,10 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const firewalls = planHostFirewalls(translation, clientOf(pve))
     const mappings = [...target.present, ...early.resources]
     const context = {reader, nodes, storages, network, pathExists, ssh, mappings}
-    const guests: PlannedGuest[] = []
-    for (const guest of request.guests) guests.push(yield* planGuest(guest, context))
+    const placed: PlannedGuest[] = []
+    for (const guest of request.guests) placed.push(yield* planGuest(guest, context))
 
+    const guests = await fitData(pve, placed, target, request.overcommit === true)
     const privileges = yield* checkPrivileges(reader, target.login)
     const capacity = checkCapacity(guests, target)
     const ofGuests = guests.flatMap(({mapping}) => mapping)

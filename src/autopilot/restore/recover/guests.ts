@@ -14,7 +14,7 @@ import {planCluster} from './cluster-plan.js'
 import {readSaved} from './cluster/saved.js'
 import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
 import {FOLDER_PREFIX} from './moves.js'
-import type {PlannedService, RecoveryPlan} from './types.js'
+import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
 
@@ -32,7 +32,7 @@ export function planWithGuests(
   autopilot: Autopilot,
   bundle: Bundle,
   services: readonly Wanted[],
-  map: readonly string[],
+  {map, overcommit}: Pick<RecoveryRequest, 'map' | 'overcommit'>,
 ): ResultAsync<ClusterPlan, Failure> {
   const wanted = bundle.guests.flatMap(({discovery, node, savedConfig, service, type, vmid}) => {
     const found = services.find(({name}) => name === service)
@@ -41,7 +41,7 @@ export function planWithGuests(
     return {
       service,
       backup: found.backup,
-      saved: {vmid, type, node, savedConfig, staysStopped, ...defined({bytes: found.backup?.sizeBytes})},
+      saved: {vmid, type, node, savedConfig, staysStopped, backup: found.backup},
     }
   })
   const ssh = cachedShell(nodeShell(autopilot))
@@ -49,7 +49,7 @@ export function planWithGuests(
     const pve = yield* await autopilot.cluster()
     const names = map.filter((entry) => !entry.startsWith(FOLDER_PREFIX))
     const request = {exportFiles: bundle.exportFiles, guests: wanted.map(({saved}) => saved), map: names}
-    const cluster = yield* planCluster(pve, {...request, ssh})
+    const cluster = yield* planCluster(pve, {...request, overcommit, ssh})
     const guests: GuestPlan[] = []
     for (const guest of cluster.guests) {
       const {backup, saved, service: subject} = wanted.find((other) => other.saved.vmid === guest.vmid)!
@@ -108,7 +108,7 @@ export function placeArchivedGuest(
 
   const guests = bundle.guests.map((guest) => (guest.service === name ? {...guest, savedConfig} : guest))
   const services = plan.services.filter(({guest}) => guest !== undefined)
-  return planWithGuests(autopilot, {...bundle, guests}, services, plan.request.map).andThen((cluster) => {
+  return planWithGuests(autopilot, {...bundle, guests}, services, plan.request).andThen((cluster) => {
     const placed = cluster.guests.find(({vmid}) => vmid === first.vmid)!
     if (placed.reason !== undefined)
       return fail('refused', String(placed.reason.message), defined({hint: placed.reason.hint}))

@@ -91,7 +91,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
     const available = candidates
       .filter((candidate) => isAvailable(candidate))
       .map(({found, service}) => ({name: service.name, backup: found.unwrapOr(undefined)}))
-    const cluster = pve && (yield* planWithGuests(autopilot, bundle, available, request.map))
+    const cluster = pve && (yield* planWithGuests(autopilot, bundle, available, request))
 
     const services: PlannedService[] = []
     for (const candidate of candidates) {

@@ -39,10 +39,11 @@ export function lastMoves(state: AutopilotState): Moves | undefined {
 
 /** Returns the command-line flags with which the user can resume a recovery. */
 export function recoveryArguments(state: AutopilotState, run: string): string[] {
-  const {map, only, source} = recordedPlan(state, run)!.request
+  const {map, only, overcommit, source} = recordedPlan(state, run)!.request
   return [
     ...Object.entries(source).map(([flag, value]) => `--${flag}=${value}`),
     ...map.map((entry) => `--map=${entry}`),
+    ...(overcommit ? ['--overcommit'] : []),
     ...only.map((service) => `--only=${service}`),
   ]
 }

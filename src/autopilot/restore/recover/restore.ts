@@ -251,14 +251,18 @@ async function restoreFrom(
   return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
 }
 
-function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {
+function targetOf({autopilot, plan, planned, run}: ServiceWork): RestoreTarget {
   const {guest, kind, name} = planned
   if (kind === 'system')
     return {inPlace: false, target: path.join(autopilot.installation.stateFolder ?? '', 'recovered', run, name)}
   // A replacement machine has other disks, and the user has confirmed the folders in the plan.
   if (guest === undefined) return {inPlace: true, allowsOtherDisk: true}
   const {bridges, node, storages, vmid, without} = guest
-  return {inPlace: false, recovery: {vmid, node, storages, bridges, without}}
+  return {
+    inPlace: false,
+    recovery: {vmid, node, storages, bridges, without},
+    ...defined({overcommit: plan.request.overcommit}),
+  }
 }
 
 function systemNote(service: ServiceSettings, folder: string): Note {

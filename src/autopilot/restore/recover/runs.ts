@@ -164,7 +164,7 @@ function restoreSettings(
   const {bundle} = options
   const {request, services} = recordedPlan(state, run)!
   const placed = services.filter(({guest}) => guest !== undefined)
-  const replan = () => planWithGuests(autopilot.fresh(), bundle, placed, request.map)
+  const replan = () => planWithGuests(autopilot.fresh(), bundle, placed, request)
   const apply = (desired: readonly Desired[]) =>
     safeTry(async function* () {
       const pve = yield* await autopilot.fresh().cluster()

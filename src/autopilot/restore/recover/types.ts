@@ -18,6 +18,7 @@ export interface RecoveryRequest {
   readonly source: RecoverySource
   readonly map: readonly string[]
   readonly only: readonly string[]
+  readonly overcommit?: true
 }
 
 export interface PlannedService {

@@ -62,6 +62,7 @@ async function restore(
     running,
     warnings: [],
     route: {via: 'api'},
+    space: {volumes: []},
     request: {live: false, safetyCopy: true, ...request},
     plan: {
       name: 'db',

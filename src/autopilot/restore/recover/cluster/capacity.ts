@@ -1,10 +1,15 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 
+import {amountText, dataNeed, type DataNeed} from '../../../../domain/backup/data-size.js'
 import type {Failure} from '../../../../domain/failure.js'
+import {POOL_RISK} from '../../../../domain/storage/pool-watch.js'
 import {formatSize} from '../../../../domain/text/size.js'
+import type {Pve} from '../../../../repositories/pve.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
 import type {StorageState} from '../../../../repositories/storage/node-storages.js'
-import type {PlannedGuest} from './guests.js'
+import {readDataSize} from '../../../../services/backup/data-size.js'
+import {RECOVERY_SPACE_HINT} from '../../../platforms/proxmox/recover-guest.js'
+import {blockGuest, type PlannedGuest} from './guests.js'
 import {settingsOf} from './saved.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
@@ -17,12 +22,12 @@ interface CheckNotes {
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0)
 
 /**
- * Checks that each storage has enough free space, and each node enough memory, for the guests that will be restored
- * there.
+ * Checks that each thick storage has enough free space, and each node enough memory, for the guests that will be
+ * restored there.
  */
-export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}: TargetCluster): CheckNotes {
+export function checkCapacity(guests: readonly PlannedGuest[], target: TargetCluster): CheckNotes {
   const findings: CheckNotes = {problems: [], warnings: []}
-  for (const node of nodes) {
+  for (const node of target.nodes) {
     const own = guests.filter(({plan}) => plan.node === node.name)
     const memoryBytes = sum(own.map((guest) => guest.memoryBytes))
     if (memoryBytes > node.memoryBytes) {
@@ -32,9 +37,10 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
 
     for (const state of node.storages) {
       const {freeBytes = Infinity, shared, storage} = state
-      const isSparse = settingsOf(present, 'storage', storage)?.['sparse'] === '1'
-      const needs = (shared ? guests : own).map((guest) => spaceNeededBy(guest, state, isSparse))
-      const [required, maximum] = [sum(needs.map((need) => need.required)), sum(needs.map((need) => need.maximum))]
+      const users = shared ? guests : own
+      const thick = users.filter((guest) => reservesDisks(guest, state, target))
+      const required = sum(thick.map((guest) => diskBytesOn(guest, storage)))
+      const maximum = sum(users.map((guest) => diskBytesOn(guest, storage)))
       const subject = shared ? `storage ${storage}` : `storage ${storage} on ${node.name}`
       if (required > freeBytes) {
         const hint = 'Choose another storage with --map storage:OLD=NEW, or fewer services with --only'
@@ -55,15 +61,79 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
 }
 
 /**
- * Estimates the space that a guest's disks need on a storage. A thin-provisioned disk needs only space for its data.
- * Only the guest's total data size is known, so it is split among the disks by their size.
+ * Blocks each guest whose data is known not to fit on a thin storage beside the guests before it. If that is only a
+ * guess, or with `overcommit`, the guest gets a warning instead.
  */
-function spaceNeededBy({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
-  const total = sum(volumes.map(({sizeBytes}) => sizeBytes))
-  const maximum = sum(volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes))
-  const isThick = type === 'lvm' || (type === 'zfspool' && guest.type === 'qemu' && !isSparse)
-  const data = total === 0 ? 0 : Math.round((Math.min(guest.bytes ?? 0, total) * maximum) / total)
-  return {maximum, required: isThick ? maximum : data}
+export async function fitData(
+  pve: Pve,
+  guests: readonly PlannedGuest[],
+  target: TargetCluster,
+  overcommit: boolean,
+): Promise<PlannedGuest[]> {
+  const fitted = [...guests]
+  for (const node of target.nodes) {
+    for (const state of node.storages) {
+      const {freeBytes = Infinity, shared, storage} = state
+      const users = fitted.filter(
+        (guest) => (shared || guest.plan.node === node.name) && diskBytesOn(guest, storage) > 0,
+      )
+      if (sum(users.map((guest) => diskBytesOn(guest, storage))) <= freeBytes) continue
+
+      const earlier: DataNeed[] = []
+      for (const guest of users.filter((user) => !reservesDisks(user, state, target))) {
+        const need = await readNeed(pve, guest, state, target)
+        if (need === undefined) continue
+
+        const {subject, warnings} = guest
+        const minBytes = sum([...earlier, need].map((data) => data.minBytes))
+        const bytes = sum([...earlier, need].map((data) => data.bytes))
+        const needs = earlier.length === 0 ? 'its data needs' : 'this guest and those before it need'
+        const shortage = `storage ${storage} has ${formatSize(freeBytes)} free, but ${needs}`
+        if (minBytes > freeBytes && !overcommit) {
+          const message = `${shortage} at least ${formatSize(minBytes)}`
+          fitted[fitted.indexOf(guest)] = blockGuest(guest, {subject, message, hint: RECOVERY_SPACE_HINT})
+          continue
+        }
+
+        earlier.push(need)
+        if (bytes > freeBytes) {
+          const message = `${shortage} ${amountText(bytes, bytes === minBytes)}. ${POOL_RISK}`
+          fitted[fitted.indexOf(guest)] = {...guest, warnings: [...warnings, {subject, message}]}
+        }
+      }
+    }
+  }
+
+  return fitted
+}
+
+async function readNeed(
+  pve: Pve,
+  planned: PlannedGuest,
+  state: StorageState,
+  {nodes}: TargetCluster,
+): Promise<DataNeed | undefined> {
+  const {backup, type} = planned.guest
+  if (backup === undefined) return undefined
+
+  const archive = {volume: backup.id, sizeBytes: backup.sizeBytes, time: new Date(backup.time).toISOString()}
+  const nodeNames = nodes.map(({name}) => name)
+  const size = await readDataSize(pve, archive, nodeNames)
+
+  const storages = new Set(planned.volumes.map(({storage}) => storage))
+  const bytesPerStorage = [...storages].map((storage) => diskBytesOn(planned, storage))
+  const diskBytes = diskBytesOn(planned, state.storage)
+  return size && dataNeed(size, {type, storageType: state.type, diskBytes, bytesPerStorage})
+}
+
+function diskBytesOn({volumes}: PlannedGuest, storage: string): number {
+  return sum(volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes))
+}
+
+/** True if a guest's disks take their full size on a storage. */
+function reservesDisks({guest}: PlannedGuest, {storage, type}: StorageState, {present}: TargetCluster): boolean {
+  const isSparse = settingsOf(present, 'storage', storage)?.['sparse'] === '1'
+  return type === 'lvm' || (type === 'zfspool' && guest.type === 'qemu' && !isSparse)
 }
 
 const TO_RESTORE: readonly (readonly [string, string])[] = [

@@ -37,6 +37,8 @@ interface GuestContext {
 
 export interface PlannedGuest {
   readonly guest: SavedGuest
+  /** The name of the guest in notes. */
+  readonly subject: string
   readonly plan: GuestPlan
   readonly mapping: readonly NameMapping[]
   readonly manual: readonly Note[]
@@ -111,22 +113,34 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
         warnings.push({subject, message: `the restored guest gets access to its node: ${route.nodeAccess.join('; ')}`})
     }
 
-    const state =
-      reason === undefined ? (occupant === undefined || occupant.isRestoring ? 'restore' : 'exists') : 'blocked'
     const plan: GuestPlan = {
       vmid,
-      state,
-      ...(reason !== undefined && {reason}),
+      state: occupant === undefined || occupant.isRestoring ? 'restore' : 'exists',
       node: occupant?.isSame === true ? occupant.guest.node : node.name,
       storages: Object.fromEntries(mapping.map(({from, to}) => [from, to])),
       bridges: Object.fromEntries(bridges.filter(([from, to]) => from !== to)),
       without,
     }
-    if (state === 'blocked') return ok({guest, plan, mapping: [], manual: [], warnings, volumes: [], memoryBytes: 0})
+    if (reason !== undefined) return ok(blockGuest({guest, subject, plan}, reason))
     const volumes = placed.map(({mapped, sizeBytes}) => ({storage: mapped?.to ?? '', sizeBytes}))
     const memoryBytes = Number(/\d+/.exec(values['memory'] ?? '')?.[0] ?? 512) * 2 ** 20
-    return ok({guest, plan, mapping, manual, warnings, volumes: occupant === undefined ? volumes : [], memoryBytes})
+    return ok({
+      guest,
+      subject,
+      plan,
+      mapping,
+      manual,
+      warnings,
+      volumes: occupant === undefined ? volumes : [],
+      memoryBytes,
+    })
   })
+}
+
+/** Returns the plan for a guest that cannot be restored, and so needs nothing. */
+export function blockGuest(planned: Pick<PlannedGuest, 'guest' | 'plan' | 'subject'>, reason: Note): PlannedGuest {
+  const plan: GuestPlan = {...planned.plan, state: 'blocked', reason}
+  return {...planned, plan, mapping: [], manual: [], warnings: [], volumes: [], memoryBytes: 0}
 }
 
 /** Returns the guest in the new cluster that uses the same VMID as a guest to be recovered, if there is one. */

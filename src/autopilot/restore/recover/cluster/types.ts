@@ -1,6 +1,7 @@
 import type {GuestType} from '../../../../domain/guest.js'
 import type {Desired} from '../../../../domain/resource/resource.js'
 import type {Recovery} from '../../../core/drivers/restorer.js'
+import type {Backup} from '../../../core/state/catalog-records.js'
 import type {Note} from '../../bundle/bundle.js'
 
 export type {Note}
@@ -13,8 +14,8 @@ export interface SavedGuest {
   readonly node: string
   /** The text of the guest's configuration file. */
   readonly savedConfig: string
-  /** The bytes of data on the guest's disks, if known. Thin storages need only this much space. */
-  readonly bytes?: number
+  /** The backup to restore. Thin storages need space only for its data. */
+  readonly backup?: Pick<Backup, 'id' | 'sizeBytes' | 'time'> | undefined
   /** True if the guest must not start by itself when the node boots. */
   readonly staysStopped?: boolean
 }
@@ -45,7 +46,7 @@ export interface GuestPlan extends Recovery {
 
 export interface ClusterPlan {
   readonly mapping: readonly NameMapping[]
-  /** Problems that prevent the recovery from starting: missing privileges, or too little free space. */
+  /** Problems that prevent the recovery from starting: missing privileges, or too little thick storage. */
   readonly problems: readonly Note[]
   /** Warnings that do not block the recovery, for example that a new node has less memory than its guests can use. */
   readonly warnings: readonly Note[]

@@ -190,12 +190,20 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect((await planWith('root:100000:65536\nroot:1001:1\nroot:1000:1\nroot:44:1\n'))?.state).to.equal('restore')
   })
 
-  it('adds up the data of all guests on one storage', async () => {
-    const large = (vmid: number) => ({...vm(vmid, 'scsi0: local-lvm:vm-1-disk-0,size=200G'), bytes: 60 * GIB})
-    const single = await plan({guests: [large(100)]})
-    expect(single.problems).to.eql([])
-    expect(textOf(single.warnings)).to.contain('the disks can grow to')
-    expect(textOf((await plan({guests: [large(100), large(101)]})).problems)).to.contain('the guests need 120')
+  it('skips only the guests that are known not to fit beside the earlier ones, and warns about a guess', async () => {
+    // Any figure for ZFS would be a guess.
+    target.simulator.world.store.of('storages').update('local-zfs', {type: 'lvmthin'})
+    const guests = [30, 200, 30, 59].map((archiveGib, index) => ({
+      ...vm(100 + index, 'scsi0: local-lvm:vm-1-disk-0,size=200G'),
+      backup: {id: 'archive.vma.zst', time: 0, sizeBytes: archiveGib * GIB},
+    }))
+    const planned = await plan({guests})
+    expect(planned.problems).to.eql([])
+    expect(planned.guests.map(({state}) => state)).to.eql(['restore', 'blocked', 'restore', 'blocked'])
+    expect(textOf(planned.warnings)).to.contain('about 120 GiB (a guess)').and.to.contain('the disks can grow to')
+
+    const forced = await plan({guests, overcommit: true})
+    expect(forced.guests.map(({state}) => state)).not.to.include('blocked')
   })
 
   it('blocks only the guest that needs root if there is no SSH', async () => {

@@ -1,0 +1,97 @@
+import type {GuestType} from '../guest.js'
+import {formatSize, parseSize} from '../text/size.js'
+import {GIB} from '../units.js'
+import {parseBackupVolume, volumeOfArchive, type Backup} from './backup.js'
+import {ARCHIVE_LINE} from './log.js'
+
+/** The usual ratio of data to its compressed archive. */
+const COMPRESSION = 2
+/** Files and thin volumes take whole blocks. */
+const BLOCK_OVERHEAD = 1.05
+/** The share of a container's volume that the tables and the journal of ext4 take. */
+const EXT4_SHARE = 0.02
+const COMPRESSING_STORAGES: ReadonlySet<string> = new Set(['btrfs', 'zfs', 'zfspool'])
+const TIB = 1024 * GIB
+
+/** The amount of data in a backup. */
+export interface DataSize {
+  readonly bytes: number
+  /** False for a guess. */
+  readonly isKnown: boolean
+  /** The size of the archive, or of the data on a backup server. */
+  readonly archiveBytes: number
+}
+
+/** The space that restored data takes on one thin storage. */
+export interface DataNeed extends DataSize {
+  /** The data is known not to fit into less. */
+  readonly minBytes: number
+}
+
+/** The disks of a guest on one storage. */
+interface DisksOnStorage {
+  readonly type: GuestType
+  readonly storageType: string
+  /** Their full size; 0 for a container volume without a limit. */
+  readonly diskBytes: number
+  /** The full size of the guest's disks on each of its storages. */
+  readonly bytesPerStorage: readonly number[]
+}
+
+/** Reads the bytes of data in an archive from the log of a vzdump task. Undefined if the log does not tell. */
+export function loggedDataBytes(lines: readonly string[], volume: string): number | undefined {
+  const storage = parseBackupVolume(volume)?.storage ?? ''
+  const start = lines.findIndex((line) => volumeOfArchive(storage, ARCHIVE_LINE.exec(line)?.[1] ?? '') === volume)
+  const end = lines.findIndex((line, index) => index > start && /^\w+: (?:\w+ )?Backup of VM \d+/.test(line))
+  if (start === -1 || end === -1) return undefined
+
+  const section = lines.slice(start, end).join('\n')
+  // Such a backup reads only the blocks that have changed.
+  if (section.includes('fast incremental mode')) return undefined
+
+  const readSize = (pattern: RegExp) => parseSize(pattern.exec(section)?.[1] ?? '').unwrapOr(undefined)
+  const transferred = readSize(/^INFO: transferred (\S+ \w+) in /m)
+  if (transferred === undefined) return readSize(/^INFO: Total bytes written: (\d+)/m)
+
+  const zero = readSize(/^INFO: backup is sparse: (\S+ \w+) \S+ total zero data/m) ?? 0
+  // Both figures have two decimals, which can hide 10 GiB.
+  const rounding = transferred >= TIB ? TIB / 100 : 0
+  return zero > transferred ? undefined : transferred - zero + rounding
+}
+
+/** The size of a backup's data. Undefined without any figure: a backup server lists only the size of a VM's disks. */
+export function dataSize(
+  {sizeBytes, volume}: Pick<Backup, 'sizeBytes' | 'volume'>,
+  loggedBytes?: number,
+): DataSize | undefined {
+  const name = parseBackupVolume(volume)
+  if (name?.server === true) {
+    const bytes = name.type === 'lxc' ? sizeBytes : loggedBytes
+    return bytes === undefined ? undefined : {bytes, isKnown: true, archiveBytes: bytes}
+  }
+
+  if (loggedBytes !== undefined) return {bytes: loggedBytes, isKnown: true, archiveBytes: sizeBytes ?? 0}
+  if (sizeBytes === undefined) return undefined
+
+  const isCompressed = /\.(?:bz2|gz|lzo|tgz|zst)$/.test(volume)
+  return {bytes: sizeBytes * (isCompressed ? COMPRESSION : 1), isKnown: false, archiveBytes: sizeBytes}
+}
+
+/** The space that the data takes on one storage. It is a guess if that storage compresses, or is one of several. */
+export function dataNeed(size: DataSize, {bytesPerStorage, diskBytes, storageType, type}: DisksOnStorage): DataNeed {
+  const share = diskBytes === 0 ? 1 : diskBytes / bytesPerStorage.reduce((sum, bytes) => sum + bytes, 0)
+  const compresses = COMPRESSING_STORAGES.has(storageType)
+  const tableBytes = type === 'lxc' ? diskBytes * EXT4_SHARE : 0
+  const dataBytes = size.bytes * share
+  const withOverhead = size.isKnown && !compresses ? dataBytes * BLOCK_OVERHEAD + tableBytes : dataBytes
+
+  const bytes = Math.ceil(Math.min(diskBytes || Infinity, withOverhead))
+  const archiveBytes = Math.min(bytes, size.archiveBytes * share)
+  if (compresses || bytesPerStorage.length > 1) return {bytes, archiveBytes, isKnown: false, minBytes: 0}
+  return {bytes, archiveBytes, isKnown: size.isKnown, minBytes: size.isKnown ? bytes : archiveBytes}
+}
+
+/** Prints the space that data needs, such as `about 4 GiB (a guess)`. */
+export function amountText(bytes: number, isKnown: boolean): string {
+  return `about ${formatSize(bytes)}${isKnown ? '' : ' (a guess)'}`
+}

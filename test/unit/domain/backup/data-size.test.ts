@@ -1,0 +1,42 @@
+import {expect} from 'chai'
+import {dataNeed, dataSize, loggedDataBytes} from '../../../../src/domain/backup/data-size.js'
+import {GIB} from '../../../../src/domain/units.js'
+
+const SPARSE = 'backup is sparse: 28.50 GiB (89%) total zero data'
+const TRANSFERRED = 'transferred 32.00 GiB in 41 seconds (799.2 MiB/s)'
+
+function section(vmid: number, lines: readonly string[]): string[] {
+  const all = [`creating vzdump archive '/dump/${vmid}.zst'`, ...lines, `Finished Backup of VM ${vmid} (00:00:41)`]
+  return all.map((line) => `INFO: ${line}`)
+}
+
+describe('the size of the data in a backup', () => {
+  for (const [title, lines, bytes] of [
+    ['the total of tar for a container', ['Total bytes written: 5201920 (5.0MiB, 146MiB/s)'], 5_201_920],
+    ['the transferred bytes less the zeros for a VM', [SPARSE, TRANSFERRED], 3.5 * GIB],
+    ['the whole disks for a VM without zeros', [TRANSFERRED], 32 * GIB],
+    ['no size after a fast incremental backup', ['using fast incremental mode (dirty-bitmap)', TRANSFERRED], undefined],
+    ['no size from the sections of other guests', [], undefined],
+  ] as const) {
+    it(`a log gives ${title}`, () => {
+      const log = [...section(100, [TRANSFERRED]), ...section(101, lines), ...section(102, [TRANSFERRED])]
+      expect(loggedDataBytes(log, 'nas:backup/101.zst')).to.equal(bytes)
+      expect(loggedDataBytes(log, 'nas:backup/103.zst')).to.equal(undefined)
+    })
+  }
+
+  it('a backup server lists the data of a container, but not that of a VM', () => {
+    const listed = (kind: string) => dataSize({volume: `pbs:backup/${kind}/100/2026-01-02T03:04:05Z`, sizeBytes: 9})
+    expect(listed('ct')).to.include({bytes: 9, isKnown: true})
+    expect(listed('vm')).to.equal(undefined)
+  })
+
+  it('a known size gets the overhead, and is a guess on ZFS, Btrfs or several storages', () => {
+    const size = {bytes: 100, archiveBytes: 50, isKnown: true}
+    const disks = {type: 'lxc', storageType: 'lvmthin', diskBytes: 1000, bytesPerStorage: [1000]} as const
+    expect(dataNeed(size, disks)).to.include({bytes: 125, minBytes: 125, isKnown: true})
+    for (const change of [{storageType: 'zfspool'}, {storageType: 'btrfs'}, {bytesPerStorage: [1000, 1000]}]) {
+      expect(dataNeed(size, {...disks, ...change})).to.include({minBytes: 0, isKnown: false})
+    }
+  })
+})

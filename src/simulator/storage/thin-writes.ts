@@ -12,6 +12,10 @@ const MIN_STEP_BYTES = 32 * MIB
 /** The page cache holds this many seconds of writing, in at most this share of the available memory. */
 const CACHE_SECONDS = 30
 const CACHE_SHARE = 1 / 5
+/** What a disk takes in the five seconds between a stop and its SIGKILL. */
+const KILL_AFTER_BYTES = 700 * MIB
+/** The tasks that were seen to be killed while they wrote out their cache. */
+const KILLED_TASK = /:(?:move_volume|qmrestore|vzclone|vzrestore):/
 /** The sleeps of a task do not add up to its duration exactly. */
 const ROUNDING_SECONDS = 0.001
 
@@ -20,7 +24,7 @@ const ROUNDING_SECONDS = 0.001
  * the pool late, through the node's page cache, which is written out at the end and after a stop. Data that the pool
  * has no space for is lost without an error (docs/proxmox/backups.md, "Restoring to a thin pool").
  */
-export function writingTo<T extends Pick<Task, 'sleep'>>(
+export function writingTo<T extends Partial<Task> & Pick<Task, 'sleep'>>(
   world: World,
   task: T,
   volumes: readonly VolumeRecord[],
@@ -59,7 +63,9 @@ export function writingTo<T extends Pick<Task, 'sleep'>>(
       try {
         await task.sleep(step)
       } catch (error) {
+        const isSlow = (passed - flushed) * bytesPerSecond > KILL_AFTER_BYTES
         flushUntil(passed)
+        if (isSlow) await killIfFlushing(world, task.upid ?? '')
         throw error
       }
 
@@ -69,4 +75,14 @@ export function writingTo<T extends Pick<Task, 'sleep'>>(
     } while (left > 0)
   }
   return {...task, sleep}
+}
+
+/** Never resolves for a task that it kills, so that the task cleans up nothing. */
+async function killIfFlushing(world: World, upid: string): Promise<void> {
+  // In a live restore, the running VM writes the data.
+  const guest = world.store.of('guests').get(Number(world.tasks.get(upid)?.id))
+  if (!KILLED_TASK.test(upid) || (guest?.type === 'qemu' && guest.run)) return
+
+  world.tasks.kill(upid)
+  await new Promise(() => {})
 }

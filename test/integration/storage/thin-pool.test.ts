@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {GIB} from '../../../src/domain/units.js'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
+import {followCleanup} from './follow-cleanup.js'
 import {ThinPoolLab} from './thin-pool-lab.js'
 
 interface Route {
@@ -80,7 +81,11 @@ describe('tasks that write to a thin pool', () => {
         await prepare(16, {dataGib: 30, hasLog: false})
         const output = await lab.expectExit(exitCode, line)
         expect(output).to.match(/was stopped: storage ".+" on pve. had only/)
+        expect(output).not.to.contain('ran out of space')
         expect(lab.minFreeBytes).to.be.above(0)
+
+        await followCleanup(lab, output)
+        expect(lab.freeBytes, 'the space is free again').to.be.closeTo(16 * GIB, GIB / 4)
       })
     }
 

@@ -1,6 +1,6 @@
 import type {GuestType} from '../guest.js'
 import {formatSize, parseSize} from '../text/size.js'
-import {GIB} from '../units.js'
+import {GIB, MIB} from '../units.js'
 import {parseBackupVolume, volumeOfArchive, type Backup} from './backup.js'
 import {ARCHIVE_LINE} from './log.js'
 
@@ -20,6 +20,7 @@ export interface DataSize {
   readonly isKnown: boolean
   /** The size of the archive, or of the data on a backup server. */
   readonly archiveBytes: number
+  readonly isCompressed?: boolean
 }
 
 /** The space that restored data takes on one thin storage. */
@@ -70,16 +71,17 @@ export function dataSize(
     return bytes === undefined ? undefined : {bytes, isKnown: true, archiveBytes: bytes}
   }
 
-  if (loggedBytes !== undefined) return {bytes: loggedBytes, isKnown: true, archiveBytes: sizeBytes ?? 0}
+  const isCompressed = /\.(?:bz2|gz|lzo|tgz|zst)$/.test(volume)
+  if (loggedBytes !== undefined) return {bytes: loggedBytes, isKnown: true, archiveBytes: sizeBytes ?? 0, isCompressed}
   if (sizeBytes === undefined) return undefined
 
-  const isCompressed = /\.(?:bz2|gz|lzo|tgz|zst)$/.test(volume)
-  return {bytes: sizeBytes * (isCompressed ? COMPRESSION : 1), isKnown: false, archiveBytes: sizeBytes}
+  return {bytes: sizeBytes * (isCompressed ? COMPRESSION : 1), isKnown: false, archiveBytes: sizeBytes, isCompressed}
 }
 
 /** The space that the data takes on one storage. It is a guess if that storage compresses, or is one of several. */
 export function dataNeed(size: DataSize, {bytesPerStorage, diskBytes, storageType, type}: DisksOnStorage): DataNeed {
-  const share = diskBytes === 0 ? 1 : diskBytes / bytesPerStorage.reduce((sum, bytes) => sum + bytes, 0)
+  const totalBytes = bytesPerStorage.reduce((sum, bytes) => sum + bytes, 0)
+  const share = diskBytes === 0 ? 1 : diskBytes / totalBytes
   const compresses = COMPRESSING_STORAGES.has(storageType)
   const tableBytes = type === 'lxc' ? diskBytes * EXT4_SHARE : 0
   const dataBytes = size.bytes * share
@@ -87,8 +89,19 @@ export function dataNeed(size: DataSize, {bytesPerStorage, diskBytes, storageTyp
 
   const bytes = Math.ceil(Math.min(diskBytes || Infinity, withOverhead))
   const archiveBytes = Math.min(bytes, size.archiveBytes * share)
-  if (compresses || bytesPerStorage.length > 1) return {bytes, archiveBytes, isKnown: false, minBytes: 0}
+  if (compresses || bytesPerStorage.length > 1) {
+    // No storage compresses the data much better than its archive does, and the other disks hold at most their size.
+    const leastBytes = size.isCompressed || !compresses ? size.archiveBytes : 0
+    const minBytes = Math.min(bytes, Math.max(0, leastBytes - (totalBytes - diskBytes)))
+    return {bytes, archiveBytes, isKnown: false, minBytes}
+  }
+
   return {bytes, archiveBytes, isKnown: size.isKnown, minBytes: size.isKnown ? bytes : archiveBytes}
+}
+
+/** The bytes that formatting a container's volumes writes at once: mostly the journal of ext4, which grows to 1 GiB. */
+export function formattingBytes(diskBytes: number): number {
+  return Math.ceil(Math.min(GIB, diskBytes / 128) + 64 * MIB)
 }
 
 /** Prints the space that data needs, such as `about 4 GiB (a guess)`. */

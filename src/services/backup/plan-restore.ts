@@ -196,10 +196,6 @@ export class RestorePreparation extends Service {
           ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
           : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
       if (why !== undefined) return err(cannotInPlace(target, why))
-      // Proxmox VE allocates a container's new volumes before it deletes the old ones, and then writes the data.
-      const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []
-      const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})
-      if (full !== undefined) return err(full)
       const config = yield* this.guests.config(target)
       const status = yield* this.guests.status(target)
       const running = status !== 'stopped'
@@ -211,6 +207,11 @@ export class RestorePreparation extends Service {
       const space = yield* fit.mapErr((failed) =>
         needsOvercommit(failed) ? failed : cannotInPlace(target, failed.message),
       )
+      // Proxmox VE allocates a container's new volumes before it deletes the old ones, and then writes the data.
+      const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []
+      const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})
+      if (full !== undefined) return err(full)
+
       const volumeWarnings = yield* this.#volumeUse.requireExclusive(
         target,
         replaced,

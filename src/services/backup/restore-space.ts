@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {amountText, dataNeed, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
+import {amountText, dataNeed, formattingBytes, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
@@ -134,6 +134,15 @@ export class RestoreSpaceCheck extends Service {
       return full === undefined || isPuttingBack(this.restore) ? ok({}) : err(full)
     }
 
+    if (this.#cannotFormat(pool)) {
+      const state = `storage "${pool.storage}" has ${formatSize(freeBytes)} free on node ${node}`
+      const needed = `about ${formatSize(formattingBytes(diskBytes))} before the old ones are deleted`
+      return fail('no-capacity', `${state}, but formatting the new volumes takes ${needed}`, {
+        hint: freeBytes > 0 ? `Free up space. ${RESTORE_ANYWAY}, add --overcommit` : 'Free up space',
+        details: {reason: 'storage-full', needsOvercommit: freeBytes > 0},
+      })
+    }
+
     const size = await (this.#size ??= this.#readSize())
     const bytesPerStorage = plan.storages.map(({bytes = 0}) => bytes)
     const need = size && dataNeed(size, {type, storageType: pool.type, diskBytes, bytesPerStorage})
@@ -141,6 +150,15 @@ export class RestoreSpaceCheck extends Service {
     if (size && need && this.#isRefused(pool, need)) return err(this.#refusal(pool, need, size))
     if (kind === 'in-place' || isPuttingBack(this.restore)) return ok(this.#judgeReplacement(pool, need))
     return ok(this.#judgeNewGuest(pool, need))
+  }
+
+  /** A container that is restored in place gets its new file systems while its old volumes still exist. */
+  #cannotFormat(pool: Pool): boolean {
+    const {kind, request, type} = this.restore
+    if (kind !== 'in-place' || type !== 'lxc' || pool.type !== 'lvmthin') return false
+    if (request.overcommit === true || isPuttingBack(this.restore)) return false
+
+    return pool.freeBytes < formattingBytes(pool.diskBytes)
   }
 
   #readSize(): Promise<DataSize | undefined> {

@@ -222,12 +222,16 @@ describe('tasks that write to a thin pool', () => {
     expect(await lab.expectExit(0, line)).not.to.contain('may fill up')
     lab.leave(0.5)
     expect(await lab.expectExit(0, line)).to.contain('may fill up')
+    for (const freeGib of [0.02, 0]) {
+      lab.leave(freeGib)
+      expect(await lab.expectExit(8, line)).to.contain('formatting the new volumes takes about 320 MiB')
+    }
   })
 
   it('a safety copy is put back although its estimate does not fit', async () => {
     await lab.backUp('files')
     lab.editVolumes('thin', {used: 3 * GIB})
-    lab.leave(0.25)
+    lab.leave(0.35)
     await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzrestore'})
     expect(await lab.expectExit(11, 'backup restore files --in-place --yes')).to.contain(
       'restored from its safety copy',

@@ -31,6 +31,12 @@ describe('the size of the data in a backup', () => {
     expect(listed('vm')).to.equal(undefined)
   })
 
+  it('a compressed archive is known not to fit into less than its size, less the disks on other storages', () => {
+    const size = dataSize({volume: 'nas:backup/101.vma.zst', sizeBytes: 500})!
+    const disks = {type: 'qemu', storageType: 'zfspool', diskBytes: 2000, bytesPerStorage: [2000, 4]} as const
+    expect(dataNeed(size, disks)).to.include({minBytes: 496, isKnown: false})
+  })
+
   it('a known size gets the overhead, and is a guess on ZFS, Btrfs or several storages', () => {
     const size = {bytes: 100, archiveBytes: 50, isKnown: true}
     const disks = {type: 'lxc', storageType: 'lvmthin', diskBytes: 1000, bytesPerStorage: [1000]} as const

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {

@@ -1,4 +1,4 @@
-import {asTime} from '../../cli/output/human.js'
+import {formatTime} from '../../domain/time/format.js'
 import {printable} from '../../cli/output/text-width.js'
 import {terminalWidth, wrapProse} from '../../cli/output/wrap.js'
 import type {Backup} from '../core/state/catalog-records.js'
@@ -23,7 +23,7 @@ export async function askBackup(
   question: Question,
   newerData: string,
 ): Promise<Choice> {
-  const {options, reasons} = questionTexts(question, localDate)
+  const {options, reasons} = questionTexts(question, formatTime)
   const numbered = options.map(({text}, index) => `  ${index + 1}. ${text}`)
   const lines = [...reasons, ...numbered, newerData].map((line) => printable(line))
   // The user needs these lines to answer, even with --quiet.
@@ -39,15 +39,10 @@ export async function askBackup(
   }
 }
 
-/** @param time in ms since 1970 */
-export function localDate(time: number): string {
-  return asTime(new Date(time).toISOString())
-}
-
 /**
  * Adds the backup's date to a restore plan if the backup is a restic snapshot. The IDs of other backups already show
  * the date.
  */
 export function withDate(plan: Prose, {id, time}: Backup): Prose {
-  return shortBackupId(id) === id ? plan : prose`${plan}\nthe backup is from ${localDate(time)}`
+  return shortBackupId(id) === id ? plan : prose`${plan}\nthe backup is from ${formatTime(time)}`
 }

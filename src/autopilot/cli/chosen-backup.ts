@@ -24,10 +24,11 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
-import {askBackup, localDate, newerDataText, withDate} from './backup-question.js'
+import {askBackup, newerDataText, withDate} from './backup-question.js'
 import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {FlagValues} from '../../cli/list-command.js'
+import {formatTime} from '../../domain/time/format.js'
 
 /** Flags that select which backup a command uses. */
 export const backupFlags = {
@@ -118,7 +119,7 @@ async function settle(context: RestoreCommand, question: Question): Promise<Choi
   const newerData = newerDataText(capabilities, flags['in-place'] === true, isMissingOnly(context))
   if (command.prompt.possible && !flags.yes && command.format !== 'json')
     return askBackup(command, service.name, question, newerData)
-  const {options, reasons} = questionTexts(question, localDate)
+  const {options, reasons} = questionTexts(question, formatTime)
   const commands = options.map(({choice, text}) => prose`${text}: ${commandFor(choice.backup)}`)
   const lines = [`choose the backup of ${service.name} to restore`, ...reasons, newerData]
   return command.fail('usage', lines.join('\n'), {

@@ -1,6 +1,6 @@
 import {err, type Result} from 'neverthrow'
 
-import {asTime} from '../../cli/output/human.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import type {Prompt} from '../../cli/terminal/prompt.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
@@ -37,7 +37,7 @@ export function drillReportOf(autopilot: Autopilot, run: string): RunReport {
   const value = autopilot.part(Drills).report(run)
   return {
     value,
-    text: drillText(value, asTime(value.time)),
+    text: drillText(value, formatTimeWithZone(value.time)),
     ...(isTooSlow(value) && {exitCode: EXIT_CODES['check-failed']}),
   }
 }

@@ -2,7 +2,7 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
-import {asTime} from '../../cli/output/human.js'
+import {formatTime} from '../../domain/time/format.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {problemOf} from '../backup/catalog/verdict.js'
@@ -16,7 +16,7 @@ import {findPath} from '../restore/browse/listing.js'
 import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
 import type {AutopilotCommand} from './command.js'
-import {localDate, newerDataText} from './backup-question.js'
+import {newerDataText} from './backup-question.js'
 import {planMissing} from './missing-files.js'
 import type {backupFlags} from './chosen-backup.js'
 import type {placeFlags} from './restore-line.js'
@@ -141,7 +141,7 @@ export async function datesToOffer(
   const {isInDoubt, verdict} = await judge(scope)
   const dates = listed.map((date) => (isInDoubt(date.value) ? {...date, text: `${date.text}  (in doubt)`} : date))
   if ('offers' in verdict) {
-    const {options, reasons} = questionTexts(verdict, localDate)
+    const {options, reasons} = questionTexts(verdict, formatTime)
     for (const reason of reasons) await command.warning(reason)
     const {capabilities} = autopilot.drivers.source(service)
     const details = newerDataText(capabilities, ['in-place', 'version'].includes(what), isMissingOnly)
@@ -246,7 +246,7 @@ function versionChoices({versions}: Versions): Choice[] {
     const notes = [formatSize(sizeBytes), index === 0 && 'newest version', problemOf(backup) && 'has a problem'].filter(
       Boolean,
     )
-    return {value: backup.id, text: `${asTime(new Date(backup.time).toISOString())}  ${notes.join(', ')}`}
+    return {value: backup.id, text: `${formatTime(backup.time)}  ${notes.join(', ')}`}
   })
 }
 
@@ -267,7 +267,7 @@ function dateChoices(candidates: readonly Candidate[], what: string): Choice[] {
       backup.isUnauthenticated && 'not signed',
       problemOf(backup) && 'has a problem',
     ]
-    const date = asTime(new Date(backup.time).toISOString())
+    const date = formatTime(backup.time)
     return {value: backup.id, text: `${date}  ${notes.filter(Boolean).join(', ')}`.trimEnd()}
   })
 }

@@ -1,5 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {utcText} from '../../domain/time/zone.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import {commandLinesIn, homelab, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -37,7 +37,7 @@ export function cannotUndo(service: ServiceSettings, problem: string): Failure {
 export function tooLateToRollBack(name: string, problem: string, {time}: RollbackPoint): Failure {
   return failure(
     'rollback-failed',
-    `${name} does not work after its update of ${utcText(time)}, which was not undone: ${problem}`,
+    `${name} does not work after its update of ${formatTimeWithZone(time)}, which was not undone: ${problem}`,
     {hint: prose`To roll back (all data stored since the update will be lost): ${homelab`autopilot rollback ${name}`}`},
   )
 }

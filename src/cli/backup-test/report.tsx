@@ -8,6 +8,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {printable, printableLines} from '../output/text-width.js'
 import {headlineOf, reportRows, TONES, WORST_FIRST, type ReportRow, type RowState} from './report-rows.js'
 import {REPORT_STYLE} from './report-style.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 
 /** The states that do not read well after a number. */
 const AFTER_COUNT: Partial<Record<RowState, string>> = {
@@ -50,7 +51,7 @@ export function reportHtml(tests: readonly BackupTest[], {cluster, guests = [], 
       <body>
         <header>
           <p class="quiet">
-            Backup tests of <b>{printable(cluster)}</b> · <span class="date">{utcTime(now)}</span>
+            Backup tests of <b>{printable(cluster)}</b> · <span class="date">{formatTimeWithZone(now)}</span>
           </p>
           <h1>{headline}</h1>
           <ul class="totals">
@@ -121,7 +122,7 @@ function Age({label, now, time}: {readonly label: string; readonly time: string 
   const ms = Date.parse(time)
   const [age] = formatDuration((now - ms) / 1000).split(' ')
   return (
-    <td class="age" title={utcTime(ms)}>
+    <td class="age" title={formatTimeWithZone(ms)}>
       <small>{label} </small>
       {now - ms < 60_000 ? 'just now' : `${age} ago`}
     </td>
@@ -159,7 +160,7 @@ function Card({id, row, test}: TestProps & {readonly id: string; readonly row: R
           <Note label="Removed for the test" lines={test.removed} />
           {keptAs !== undefined && <Note label="Kept as" lines={[`${guestNoun(type)} ${keptAs}`]} />}
           {backup !== undefined && <Note label="Backup" lines={[backup.volume]} />}
-          <Note label="Test" lines={[`${result}, ${utcTime(Date.parse(test.testedAt))}`]} />
+          <Note label="Test" lines={[`${result}, ${formatTimeWithZone(test.testedAt)}`]} />
         </dl>
       </div>
       <Screen test={test} />
@@ -225,9 +226,4 @@ function Screen({test}: TestProps) {
 
   const text = consoleText.trim().slice(-CONSOLE_CHARACTERS).split('\n').slice(-CONSOLE_LINES).join('\n')
   return text === '' ? <></> : <pre class="screen">{printableLines(text)}</pre>
-}
-
-/** The reader of a forwarded report may be in another time zone. */
-function utcTime(ms: number): string {
-  return `${new Date(ms).toLocaleString('en-GB', {dateStyle: 'long', timeStyle: 'short', timeZone: 'UTC'})} UTC`
 }

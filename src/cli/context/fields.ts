@@ -2,6 +2,7 @@ import {shellLine} from '../../domain/text/shell-words.js'
 
 import type {Configuration, ContextSettings, FileSettings, SecretSource} from '../../config/configuration.js'
 import type {Column} from '../output/columns.js'
+import {asTime} from '../output/human.js'
 
 /** A context without its secrets. */
 export interface ContextRow {
@@ -134,7 +135,7 @@ export const checkedLoginFields: readonly Column<CheckedLogin>[] = [
   {key: 'endpoint'},
   {key: 'version'},
   {key: 'tokenId', header: 'TOKEN'},
-  {key: 'tokenExpiresAt', header: 'TOKEN EXPIRES'},
+  {key: 'tokenExpiresAt', header: 'TOKEN EXPIRES', format: asTime},
   {key: 'user'},
   {key: 'permittedPaths', header: 'PERMITTED PATHS'},
   {key: 'endpoints'},

@@ -28,6 +28,7 @@ import {ownContextsAt, repeatedContext} from './saved-login.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {FlagValues} from '../list-command.js'
+import {formatDate} from '../../domain/time/format.js'
 
 export interface LoggedIn {
   readonly context: string
@@ -257,7 +258,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     const who = loggedIn.tokenId === undefined ? `user ${loggedIn.user ?? ''}` : `token ${loggedIn.tokenId}`
     const secret = loggedIn.secretFile === undefined ? '' : `; secret stored in ${loggedIn.secretFile}`
     const expiry =
-      loggedIn.tokenExpiresAt === undefined ? '' : `\nthe token expires on ${loggedIn.tokenExpiresAt.slice(0, 10)}`
+      loggedIn.tokenExpiresAt === undefined ? '' : `\nthe token expires on ${formatDate(loggedIn.tokenExpiresAt)}`
     const use = loggedIn.current
       ? ''
       : prose`\nto use it: -c ${loggedIn.context}, or: ${homelab`context use ${loggedIn.context}`}`

@@ -8,6 +8,7 @@ import {prose, type Prose} from '../../domain/text/advice.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {ProxySettings} from '../../proxmox/settings.js'
 import type {Prompt} from '../terminal/prompt.js'
+import {formatTime} from '../../domain/time/format.js'
 
 export interface KnownContexts {
   /** The user's contexts at this address. */
@@ -96,7 +97,7 @@ function certificateLines(certificate: ServerCertificate): Prose[] {
     `  SHA-256 fingerprint  ${certificate.fingerprint256}`,
     `  subject              ${certificate.subject}`,
     `  issuer               ${certificate.issuer}`,
-    `  valid                ${certificate.validFrom} to ${certificate.validTo}`,
+    `  valid                ${formatTime(certificate.validFrom)} to ${formatTime(certificate.validTo)}`,
     prose`To compare the fingerprint, run on the node: ${FINGERPRINT_COMMAND}`,
     ...(mayHaveOwnCa ? ['If your own CA signed it, use --ca-file FILE, which also trusts its renewals.'] : []),
   ]

@@ -54,7 +54,7 @@ export const historyColumns: readonly Column<RecordView>[] = [
   {key: 'command', whole: true, format: (_, record) => commandText(record)},
   {key: 'changes', isText: true, format: (_, {changes}) => changesText(changes)},
   {key: 'undoOf', default: false},
-  {key: 'undoneAt', default: false},
+  {key: 'undoneAt', format: asTime, default: false},
 ]
 
 function commandText({command, undoneAt, undoOf}: RecordView): string {

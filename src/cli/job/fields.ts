@@ -1,4 +1,4 @@
-import {namedLocalZone} from '../../domain/time/zone.js'
+import {localZoneLabel} from '../../domain/time/format.js'
 import {zonedText} from '../../domain/time/zoned-run.js'
 import type {JobDetails} from '../../services/job/jobs.js'
 import type {Column} from '../output/columns.js'
@@ -17,7 +17,7 @@ export function jobFields(job: JobDetails, zones: readonly string[], nowMs: numb
       .replace('T', ' ')
       .startsWith(localTime),
   )
-  const nextRun = isLocal ? localTime : `${localTime} ${namedLocalZone() ?? 'local time'}`
+  const nextRun = isLocal ? localTime : `${localTime} ${localZoneLabel()}`
   const excludedDisks = job.saves.flatMap(({excludedDisks: disks, name, vmid}) =>
     disks.map(({key}) => `${key} of ${name ?? vmid}`),
   )

@@ -4,6 +4,7 @@ import type {ChangeText} from '../change.js'
 import type {Column} from '../output/columns.js'
 import {asRelativeTime, asTime} from '../output/human.js'
 import {homelab} from '../../domain/text/advice.js'
+import {localZoneLabel} from '../../domain/time/format.js'
 
 export const jobColumns: readonly Column<JobView>[] = [
   {key: 'id', header: 'ID', whole: true},
@@ -79,13 +80,14 @@ export function jobText(verb: 'change' | 'create'): ChangeText<JobPreview, Chang
   return {
     planned({changes, id, nextRuns}) {
       if (verb === 'change' && changes.length === 0) return `job ${id}: no changes`
-      const runs = nextRuns.length === 0 ? [] : [`  next runs: ${nextRuns.map((at) => asTime(at)).join(', ')}`]
+      const times = nextRuns.map(asTime).join(', ')
+      const runs = nextRuns.length === 0 ? [] : [`  next runs: ${times} ${localZoneLabel()}`]
       return [`would ${verb} job ${id}:`, ...changeLines(changes), ...runs].join('\n')
     },
     check: ({id}) => homelab`proxmox job show ${id}`,
     done({changed, changes, enabled, id, nextRunAt}) {
       if (!changed) return `job ${id}: no changes`
-      const runs = nextRunAt === undefined || !enabled ? [] : [`  next run: ${asTime(nextRunAt)}`]
+      const runs = nextRunAt === undefined || !enabled ? [] : [`  next run: ${asTime(nextRunAt)} ${localZoneLabel()}`]
       return [`job ${id} ${verb}d${enabled ? '' : ' (disabled)'}`, ...changeLines(changes), ...runs].join('\n')
     },
   }

@@ -1,5 +1,6 @@
 import {formatDuration} from '../../domain/time/duration.js'
 import {formatSize} from '../../domain/text/size.js'
+import {formatTime} from '../../domain/time/format.js'
 
 /** Formats for cells: how tables show the raw values of the JSON. */
 
@@ -45,10 +46,4 @@ export const asPercent = (value: unknown): string => {
 }
 
 /** Formats an ISO 8601 time in the local time zone: `2026-01-31 12:00:05`. */
-export const asTime = (value: unknown): string => {
-  const time = new Date(String(value))
-  if (Number.isNaN(time.getTime())) return String(value)
-  const two = (part: number): string => String(part).padStart(2, '0')
-  const date = [time.getFullYear(), two(time.getMonth() + 1), two(time.getDate())].join('-')
-  return `${date} ${[time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')}`
-}
+export const asTime = (value: unknown): string => formatTime(String(value))

@@ -2,6 +2,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
+import {formatTime} from '../../domain/time/format.js'
 
 const COMPARE = 'Compare it on the server: proxmox-backup-manager cert info'
 
@@ -30,7 +31,7 @@ export function backupServerPin(
       show(`  SHA-256 fingerprint  ${fingerprint256}`)
       show(`  subject              ${subject}`)
       show(`  issuer               ${issuer}`)
-      show(`  valid to             ${validTo}`)
+      show(`  valid to             ${formatTime(validTo)}`)
       return prompt
         .confirm(
           'Is this the certificate of your backup server?',

@@ -18,6 +18,7 @@ import {
   type TopState,
 } from './state.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {formatClock} from '../../domain/time/format.js'
 
 interface Screen {
   readonly columns: number
@@ -170,7 +171,7 @@ function summary({sample}: TopState): string {
   const sum = (key: 'memoryBytes' | 'memoryUsedBytes') => nodes.reduce((all, node) => all + (node[key] ?? 0), 0)
   const running = guests.filter(({status}) => status === 'running').length
   const memory = `${formatSize(sum('memoryUsedBytes'))} of ${formatSize(sum('memoryBytes'))}`
-  return `${asTime(new Date(sample.atMs).toISOString()).slice(11)}  ${running} guests running, memory ${memory}`
+  return `${formatClock(sample.atMs)}  ${running} guests running, memory ${memory}`
 }
 
 const indented = (line: string): string => `${' '.repeat(MARK.length)}${line}`

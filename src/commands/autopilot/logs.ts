@@ -6,6 +6,7 @@ import {LogReader, mentions, type LogEntry} from '../../autopilot/cli/log/reader
 import {countFlag, momentFlag} from '../../cli/flags.js'
 import {momentAt} from '../../domain/time/moment.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {formatTime} from '../../domain/time/format.js'
 
 const DEFAULT_ENTRIES = 50
 const FOLLOW_INTERVAL_MS = 500
@@ -13,7 +14,7 @@ const FOLLOW_INTERVAL_MS = 500
 export default class AutopilotLogs extends AutopilotCommand {
   static override summary = "Show the daemon's log."
   static override description = [
-    'The log lists when the daemon started and stopped, the result of each job, config file changes, warnings and errors. Times are in UTC.',
+    'The log lists when the daemon started and stopped, the result of each job, config file changes, warnings and errors. Times are in the time zone of this machine.',
     'The daemon keeps the last 3 to 4 MiB of its log in the state folder, so this command also works after the daemon has stopped. For runs that you start on the command line, and for the steps of a single run, use `homelab autopilot runs`.',
   ].join('\n\n')
   static override examples = [
@@ -66,5 +67,5 @@ export default class AutopilotLogs extends AutopilotCommand {
 }
 
 function entryText({message, time}: LogEntry): string {
-  return `${time.replace(/\.\d+/, '')} ${message.replaceAll('\n', '\n  ')}`
+  return `${formatTime(time)} ${message.replaceAll('\n', '\n  ')}`
 }

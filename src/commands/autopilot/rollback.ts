@@ -4,7 +4,7 @@ import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {RollbackRuns} from '../../autopilot/updates/rollback.js'
 import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
 import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
-import {asTime} from '../../cli/output/human.js'
+import {formatTime} from '../../domain/time/format.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
@@ -61,7 +61,7 @@ export default class AutopilotRollback extends AutopilotCommand {
 
     const confirmRestore = async ({id, time}: Backup, problem: string): Promise<boolean> => {
       if (flags['restore-data']) return true
-      const backup = `backup ${shortBackupId(id)} of ${asTime(new Date(time).toISOString())}`
+      const backup = `backup ${shortBackupId(id)} of ${formatTime(time)}`
       const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }

@@ -4,7 +4,6 @@ import {canHoldLock} from '../task/locks.js'
 import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
 import type {TaskSummary} from '../task/task.js'
 import {DAY_MS, formatDuration} from '../time/duration.js'
-import {zonedText} from '../time/zoned-run.js'
 import type {AuditCode} from './codes.js'
 import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
 import {newestGood, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
@@ -13,6 +12,7 @@ import {lifetimeOf} from './lifetime.js'
 import {finishedBackupFaults, withRunErrors} from './run-errors.js'
 import {isAsleep, listingFailure, savedBeforeSleep} from './sleeping.js'
 import {homelab, prose, runOn} from '../text/advice.js'
+import {formatTimeWithZone} from '../time/format.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
@@ -93,7 +93,7 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
   const {backupMs, history, run, subject} = context
   const stuck = stuckTask(history, facts.nowMs)
   if (stuck !== undefined) {
-    const reason = `a backup task on ${stuck.node} has been running since ${localTime(stuck, history)}, and blocks all later backups`
+    const reason = `a backup task on ${stuck.node} has been running since ${formatTimeWithZone(stuck.startedAt)}, and blocks all later backups`
     const report = isOverdue(context, Math.max(backupMs, startOf(stuck)), facts) ? problem : warning
     const advice = 'Stop the task if its log shows no progress.'
     return [report('run-stuck', reason, {advice, fix: () => homelab`proxmox task stop ${stuck.upid}`})]
@@ -177,7 +177,7 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   }
 
   if (run !== undefined && isOverdue(context, lastStartOf(context, run, facts), facts)) {
-    const reason = `job ${job.id} has not run since ${localTime(run, history)}, although its schedule is "${job.schedule}"`
+    const reason = `job ${job.id} has not run since ${formatTimeWithZone(run.startedAt)}, although its schedule is "${job.schedule}"`
     return (isCurrent ? warning : problem)('run-missed', reason, catchUp(job))
   }
 
@@ -264,10 +264,4 @@ function unlock({type}: Guest): Pick<Fault, 'advice' | 'fix'> {
 
 function startOf({startedAt}: TaskSummary): number {
   return Date.parse(startedAt)
-}
-
-function localTime(task: TaskSummary, {timeZone}: NodeHistory): string {
-  return zonedText(startOf(task) / 1000, timeZone)
-    .slice(0, 16)
-    .replace('T', ' ')
 }

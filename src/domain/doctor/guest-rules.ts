@@ -11,6 +11,7 @@ import {homelab, prose, runOn} from '../text/advice.js'
 import {type Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 import type {StorageOnNode} from './storage-rules.js'
+import {formatTimeWithZone} from '../time/format.js'
 
 const DAY_MS = 24 * 60 * 60 * 1000
 const SNAPSHOT_DAYS = 30
@@ -87,7 +88,9 @@ export function snapshotFindings(
             {
               ...rest,
               subject: guestArgumentFor(guest, guests),
-              evidence: some.map(({createdAt = 'no date', name}) => `${name} (${createdAt.slice(0, 10)})`).join(', '),
+              evidence: some
+                .map(({createdAt = 'no date', name}) => `${name} (${formatTimeWithZone(createdAt)})`)
+                .join(', '),
               fix: homelab`proxmox snapshot delete ${guestArgumentFor(guest, guests)} ${some.map(({name}) => name)}`,
             },
           ]

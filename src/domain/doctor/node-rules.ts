@@ -19,6 +19,7 @@ import {formatDuration} from '../time/duration.js'
 import {type Diagnosis} from './finding.js'
 import {isEnterprise} from '../node/package-sources.js'
 import {homelab, runOn, type Advice} from '../text/advice.js'
+import {formatTimeWithZone} from '../time/format.js'
 
 interface NodeServices {
   readonly node: string
@@ -282,7 +283,7 @@ export function certificateFindings(
         severity: days < 0 ? 'problem' : 'warning',
         subject: node,
         message: days < 0 ? `certificate expired ${-days}d ago` : `certificate expires in ${days}d`,
-        evidence: `${file}, valid until ${notAfter.slice(0, 10)}`,
+        evidence: `${file}, valid until ${formatTimeWithZone(notAfter)}`,
         fix,
       },
     ]

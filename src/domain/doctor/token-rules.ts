@@ -1,5 +1,6 @@
 import {type Diagnosis} from './finding.js'
 import {homelab, prose} from '../text/advice.js'
+import {formatTimeWithZone} from '../time/format.js'
 
 const WARNING_MS = 14 * 24 * 3600 * 1000
 
@@ -14,7 +15,7 @@ export function tokenFindings(tokenId: string, expiresAt: string | undefined, no
       code: 'token-expiring',
       severity: 'warning',
       subject: tokenId,
-      message: `API token expires on ${expiresAt.slice(0, 10)}`,
+      message: `API token expires on ${formatTimeWithZone(expiresAt)}`,
       evidence: prose`Replace the token, or extend it: ${homelab`proxmox token set ${tokenId} --expires-at DATE`}`,
     },
   ]

@@ -2,7 +2,7 @@ import type {Backup} from '../backup/backup.js'
 import {failure, type Failure} from '../failure.js'
 import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
-import {utcText} from '../time/zone.js'
+import {formatTimeWithZone} from '../time/format.js'
 
 /** A cautious restore speed: half of a gigabit link. */
 const RESTORE_KIB_PER_SECOND = 50 * 1024
@@ -48,7 +48,7 @@ export function jobConflict(
   if (due === undefined) return undefined
   return failure(
     'refused',
-    `the job ${due.id} starts at ${utcText(due.nextRunAt!)}, and would back up the test guest`,
+    `the job ${due.id} starts at ${formatTimeWithZone(due.nextRunAt!)}, and would back up the test guest`,
     {
       hint: 'Run the test after that job',
     },

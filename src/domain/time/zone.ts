@@ -63,28 +63,6 @@ function createClock(timeZone: string): ZonedClock {
   }
 }
 
-/** Returns a function that formats a time with its zone, for readers in other time zones: `21 Dec, 03:30 CET`. */
-export function zonedTimeFormatter(timeZone: string): (timeMs: number) => string {
-  const format = new Intl.DateTimeFormat('en-GB', {
-    timeZone,
-    day: 'numeric',
-    month: 'short',
-    hour: '2-digit',
-    minute: '2-digit',
-    timeZoneName: 'short',
-  })
-  return (timeMs) => {
-    const parts = new Map(format.formatToParts(timeMs).map(({type, value}) => [type, value]))
-    return `${parts.get('day')} ${parts.get('month')}, ${parts.get('hour')}:${parts.get('minute')} ${parts.get('timeZoneName')}`
-  }
-}
-
-/** Formats a time for a message, where the reader's zone is not known: `2026-01-31 03:30 UTC`. Takes ms or ISO 8601. */
-export function utcText(time: number | string): string {
-  const date = new Date(time)
-  return Number.isNaN(date.getTime()) ? String(time) : `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`
-}
-
 /** The ISO 8601 week of a day: weeks begin on Monday and belong to the year their Thursday is in. */
 export function isoWeekOf({year, month, day}: Pick<ZonedTime, 'day' | 'month' | 'year'>): {
   readonly year: number

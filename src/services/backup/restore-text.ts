@@ -1,7 +1,7 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
 import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
-import {utcText} from '../../domain/time/zone.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {settingNames} from '../../domain/backup/root-settings.js'
 import type {BackupMade} from './verify.js'
@@ -18,7 +18,7 @@ interface RestoreFacts extends Omit<RestoredGuest, 'safetyCopy' | 'source'> {
 export function restoreSteps(prepared: PreparedRestore): string {
   const {backup, node, plan, request, route, running, safetyStorage = backup.storage, target, type} = prepared
   const {safetyCopy, start = target !== undefined && running, vmid} = request
-  const source = `${backup.volume} (${utcText(backup.time)})`
+  const source = `${backup.volume} (${formatTimeWithZone(backup.time)})`
   const label = vmid === undefined ? `${plan.name} with a free VMID` : guestLabel({name: plan.name, type, vmid})
   return [
     ...(target === undefined

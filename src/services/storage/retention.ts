@@ -13,6 +13,7 @@ import {NodeRepository} from '../../repositories/node/nodes.js'
 import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
+import {formatDate} from '../../domain/time/format.js'
 
 /** Options of a job or a storage, by their API names. */
 type Options = Readonly<Record<string, unknown>>
@@ -230,7 +231,7 @@ function lossWarning(lost: readonly PruneEntry[]): string[] {
   const [oldest] = lost.toSorted((a, b) => a.time - b.time)
   if (oldest === undefined) return []
   const storages = [...new Set(lost.map(({volume}) => volume.split(':')[0]))].join(' and ')
-  const date = new Date(oldest.time * 1000).toISOString().slice(0, 10)
+  const date = formatDate(oldest.time * 1000)
   return [
     `after this change, the next backup run deletes ${counted(lost.length, 'backup')} on ${storages} that would otherwise be kept, back to ${date}`,
   ]

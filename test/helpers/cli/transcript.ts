@@ -332,6 +332,7 @@ export function steady(text: string): string {
     .replaceAll(/(UPID:\w+:)\w+:\w+:\w+:/g, '$1…:')
     .replaceAll(/(PVE:\w+@\w+:)[^"]+/g, '$1…')
     .replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(\.\d+)?Z?/g, 'TIME')
+    .replaceAll(/TIME -0[78]:00/g, 'TIME OFFSET')
     .replaceAll(/\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ/g, 'TIME')
     .replaceAll(/^ +\d\d:\d\d( +\d\d:\d\d)+$/gm, '  CLOCK CLOCK')
     .replaceAll(/^\d\d:\d\d:\d\d(?= )/gm, 'CLOCK')

@@ -82,7 +82,7 @@ describe('autopilot logs', () => {
     // The command sleeps between two reads of the log.
     const running = logs(['--follow'], {sleep: async (ms) => (ms === 500 ? steps.shift()?.() : new Promise(() => {}))})
     const {stdout} = await running
-    expect(stdout.replaceAll('2026-01-01T00:00:00Z ', '')).to.equal('first\nsecond\nthird\nfourth\n')
+    expect(stdout.replaceAll('2025-12-31 16:00:00 ', '')).to.equal('first\nsecond\nthird\nfourth\n')
     expect(fs.existsSync(path.join(home.path, `${LOG}.1`))).to.equal(true)
   })
 })

@@ -190,7 +190,7 @@ describe('autopilot serve', () => {
     await serve(() => {})
     await runCommand(['autopilot', 'serve', '--listen', '192.0.2.1:0', '--no-tls'], {configDir: home})
     const {stdout} = await runCommand(['autopilot', 'logs'], {configDir: home})
-    expect(stdout).to.match(/^\S+Z started homelab [^]*Z stopping\n\S+Z error: cannot listen on 192.0.2.1:0/)
+    expect(stdout).to.match(/^\S+ \S+ started homelab [^]*\d stopping\n\S+ \S+ error: cannot listen on 192.0.2.1:0/)
     expect(stdout).not.to.contain('login=')
   })
 

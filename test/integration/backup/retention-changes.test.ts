@@ -84,7 +84,7 @@ describe('changing the retention of backups', () => {
   it('announces exactly the backups that the next run of a job deletes', async () => {
     const [first, second] = backups().toSorted((a, b) => a.ctime - b.ctime)
     await done(`backup protect ${first!.volid}`)
-    const date = new Date(second!.ctime * 1000).toISOString().slice(0, 10)
+    const date = new Date(second!.ctime * 1000).toLocaleDateString('sv-SE')
     const warning = `deletes 3 backups on nas that would otherwise be kept, back to ${date}`
     expect(await asks('job set nightly --keep keep-last=2')).to.contain(warning)
     expect(await done('job set nightly --keep keep-last=2 --dry-run')).to.contain(warning)

@@ -14,6 +14,7 @@ import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import type {Prose} from '../../../src/domain/text/advice.js'
+import {formatDate} from '../../../src/domain/time/format.js'
 
 const DAY = 24 * 3600
 const NO_DEADLINE = {deadline: Number.POSITIVE_INFINITY}
@@ -110,7 +111,7 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     const expiresAt = new Date(expire * 1000).toISOString().replace('.000Z', 'Z')
     expect(JSON.parse(await succeed('auth status --json'))).to.include({tokenExpiresAt: expiresAt})
     const {stdout} = await run('doctor --check permissions')
-    expect(stdout).to.contain(`API token expires on ${expiresAt.slice(0, 10)}`)
+    expect(stdout).to.contain(`API token expires on ${formatDate(expiresAt)}`)
   })
 
   it('a storage with vm-vol takes VM disks, and one with only vm-state does not', async () => {

@@ -238,10 +238,10 @@ describe('doctor: nodes', () => {
       brief(certificateFindings([{node: 'pve1', file, issuer, notAfter: daysAgo(-days)}], NOW, onNode)).flat()
     expect(found('pve-ssl.pem', 14)).to.deep.equal([])
     expect(found('pve-ssl.pem', 13)).to.include.members([
-      ...['warning', 'certificate expires in 13d (pve-ssl.pem, valid until 2027-02-13)'],
+      ...['warning', 'certificate expires in 13d (pve-ssl.pem, valid until 2027-02-13 04:00:00 -08:00)'],
     ])
     expect(found('pve-ssl.pem', -3)).to.deep.equal([
-      ...['problem', 'pve1', 'certificate expired 3d ago (pve-ssl.pem, valid until 2027-01-28)'],
+      ...['problem', 'pve1', 'certificate expired 3d ago (pve-ssl.pem, valid until 2027-01-28 04:00:00 -08:00)'],
       'pve1$ pvecm updatecerts --force && systemctl restart pveproxy',
     ])
     expect(found('pveproxy-ssl.pem', 1).at(-1)).to.contain('delete /nodes/pve1/certificates/custom')
@@ -354,11 +354,16 @@ describe('doctor: guests', () => {
     const busy = snapshotFindings([{guest: {...DB, lock: 'snapshot'}, set: {snapshots}}], [DB], NOW)
     expect(busy.map(({severity}) => severity)).to.deep.equal(['notice'])
     expect(brief(snapshotFindings([{guest: DB, set: {snapshots}}], [DB], NOW))).to.deep.equal([
-      ['warning', 'db', 'incomplete snapshot (cut (2027-01-31))', 'homelab proxmox snapshot delete db cut'],
+      [
+        'warning',
+        'db',
+        'incomplete snapshot (cut (2027-01-31 04:00:00 -08:00))',
+        'homelab proxmox snapshot delete db cut',
+      ],
       [
         'notice',
         'db',
-        '2 snapshots older than 30 days (old (2026-12-31), older (2026-11-02))',
+        '2 snapshots older than 30 days (old (2026-12-31 04:00:00 -08:00), older (2026-11-02 04:00:00 -08:00))',
         'homelab proxmox snapshot delete db old older',
       ],
     ])

@@ -3,7 +3,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
-import {utcText} from '../../../domain/time/zone.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
@@ -340,7 +340,7 @@ function testProblem(service: string, {backup, reason}: ServiceTest): Prose {
   if (backup === undefined) return prose`${reason}. ${repairAdvice(false)}: ${command}`
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
   const outcome = isFailedRestore({reason}) ? 'cannot be read' : 'failed its test'
-  return prose`the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
+  return prose`the backup of ${formatTimeWithZone(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
 }
 
 function testStatus(

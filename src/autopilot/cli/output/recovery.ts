@@ -11,6 +11,7 @@ import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
 import {PRIMARY} from '../../core/settings/target.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {joinProse, mapText, prose, type Prose} from '../../../domain/text/advice.js'
+import {formatTime} from '../../../domain/time/format.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 
@@ -141,7 +142,7 @@ function plannedLine(planned: PlannedService): string {
   const details = [
     backup === undefined
       ? 'the backup to restore will be chosen once the backup storages are added to the cluster'
-      : `backup from ${asTime(new Date(backup.time).toISOString())} in ${backup.place ?? parseBackupVolume(backup.id)?.storage ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
+      : `backup from ${formatTime(backup.time)} in ${backup.place ?? parseBackupVolume(backup.id)?.storage ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
     guest && `VMID ${guest.vmid} on ${guest.node}`,
     discovery && guest?.wasRunning === false && stoppedText(discovery),
     kind === 'system' && 'restored to a folder, not in place',

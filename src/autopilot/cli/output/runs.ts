@@ -22,6 +22,7 @@ import {withCreatedAt} from '../../../domain/time/output.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {restoreOutput} from '../../core/runs/output.js'
 import type {RunTexts} from '../command.js'
+import {formatTime} from '../../../domain/time/format.js'
 
 export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
@@ -147,7 +148,7 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
 
 /** Describes a planned rollback, for example `roll back dns to its state from DATE`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
-  const date = asTime(new Date(time).toISOString())
+  const date = formatTime(time)
   return hasOnlyImages(id)
     ? `roll back ${service} to its Docker images from ${date}, and keep its data`
     : `roll back ${service} to its state from ${date}`

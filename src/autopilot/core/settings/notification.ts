@@ -1,7 +1,7 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
-import {utcText} from '../../../domain/time/zone.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 
 /** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
@@ -161,7 +161,7 @@ export function byCause<N extends Notification>(notifications: readonly N[]): N[
 export function messageOf(
   id: string,
   notifications: readonly Notification[],
-  timeText: (time: number) => string = utcText,
+  timeText: (time: number) => string = formatTimeWithZone,
 ): Message {
   const severity = highestSeverity(notifications.map((notification) => notification.severity))
   const problem = notifications.some(({event}) => isFailureEvent(event))

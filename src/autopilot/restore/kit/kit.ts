@@ -22,6 +22,7 @@ import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {sshInKit} from './ssh.js'
 import {tryWriting} from '../recover/working-config.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 
 const STDOUT = 1
 const COMMAND = homelab`autopilot recover --kit kit.yaml`
@@ -300,7 +301,7 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
 /** Returns the instructions and warnings that are printed with the recovery kit. */
 export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
   return [
-    `Created on ${at.slice(0, 10)}. Keep this recovery kit in a different building from your servers.`,
+    `Created on ${formatTimeWithZone(at)}. Keep this recovery kit in a different building from your servers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
     'A recovery does not run on Windows or macOS. The new Proxmox VE node or a VM can be that Linux machine.',

@@ -14,6 +14,7 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
 import {homelab} from '../../../domain/text/advice.js'
+import {formatDate} from '../../../domain/time/format.js'
 
 /** The Proxmox role that the autopilot gets on the root ACL path `/`. */
 const BASE_ROLE = 'HomelabAutopilot'
@@ -63,7 +64,7 @@ export class DeployedAccess extends Service {
         const expiresAt = await access.tokenExpiry(tokenOf(container))
         if (expiresAt !== undefined)
           options.onWarning?.(
-            `the datacenter's token policy makes the autopilot's API token expire on ${expiresAt.slice(0, 10)}`,
+            `the datacenter's token policy makes the autopilot's API token expire on ${formatDate(expiresAt)}`,
           )
         return secret
       })

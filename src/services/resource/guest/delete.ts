@@ -9,7 +9,7 @@ import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/fai
 import {topicOf, type Guest} from '../../../domain/guest.js'
 import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
-import {utcText} from '../../../domain/time/zone.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -167,7 +167,7 @@ function backupGap(
   return safeTry(async function* () {
     if (backup === undefined) return ok('no backup of this guest was found')
     if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS)
-      return ok(`its newest backup is older than 24 hours (${utcText(backup.time)})`)
+      return ok(`its newest backup is older than 24 hours (${formatTimeWithZone(backup.time)})`)
 
     // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))

@@ -6,6 +6,7 @@ import type {RestoreRequest} from '../../../core/drivers/restorer.js'
 import {findVersions, versionIn, type Version} from '../versions.js'
 import type {Context} from './steps.js'
 import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {formatTimeWithZone} from '../../../../domain/time/format.js'
 
 /**
  * Returns advice for a restore of one path that changed nothing: the newest backup in which the path differs, with the
@@ -24,7 +25,7 @@ export function otherVersionLines({autopilot, service}: Context, request: Restor
     const other = versions.find(differs)
     if (other === undefined) return ok([...warnings, `found no other version of ${quotedPath(path)}`])
     const {id, time} = other.backup
-    const details = `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC, ${formatSize(other.sizeBytes)}`
+    const details = `${formatTimeWithZone(time)}, ${formatSize(other.sizeBytes)}`
     const command = homelab`autopilot restore ${service.name} --in-place --backup ${id} --path ${path}`
     return ok([
       ...warnings,

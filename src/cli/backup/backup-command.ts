@@ -12,7 +12,7 @@ import {defined} from '../../domain/defined.js'
 
 export const backupArg = Args.string({
   description:
-    'Name or VMID of a guest for its newest backup, GUEST@oldest, GUEST@2026-01-31 (a UTC date), or a volume ID.',
+    'Name or VMID of a guest for its newest backup, GUEST@oldest, GUEST@2026-01-31 or "GUEST@2026-01-31 03:30:05" (local time), or a volume ID.',
   required: true,
 })
 

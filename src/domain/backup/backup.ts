@@ -4,6 +4,8 @@ import {groupBy} from '../group-by.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
+import {formatTime, formatTimeWithZone} from '../time/format.js'
+import {parsePeriod} from '../time/moment.js'
 
 /** A backup of a guest on a storage. */
 export interface Backup {
@@ -84,7 +86,7 @@ export function copyKey({storage, time, volume}: Backup): string {
   return `${time} ${volume.slice(storage.length)}`
 }
 
-/** A backup named by guest and time: `101@latest`, `web@oldest` or `web@2026-01-02`. */
+/** A backup named by guest and time: `101@latest`, `web@oldest`, `web@2026-01-02` or `web@2026-01-02 03:04:05`. */
 export interface BackupReference {
   readonly guest: string
   readonly which: string
@@ -99,7 +101,7 @@ type BackupAddress = BackupReference | {readonly volume: string}
 export function parseBackupAddress(text: string): Result<BackupAddress, Failure> {
   if (parseBackupVolume(text) !== undefined) return ok({volume: text})
   if (isGuestAlone(text)) return ok({guest: text, which: 'latest'})
-  const [, guest, which] = /^([^\s:/@]+)@(\S+)$/.exec(text) ?? []
+  const [, guest, which] = /^([^\s:/@]+)@(.+)$/.exec(text) ?? []
   if (guest !== undefined && which !== undefined && isMoment(which)) return ok({guest, which})
   return fail('usage', `invalid backup "${text}"`, {
     hint: prose`Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: ${homelab`proxmox backup list`}`,
@@ -122,7 +124,7 @@ function isGuestAlone(text: string): boolean {
 }
 
 function isMoment(which: string): boolean {
-  return which === 'latest' || which === 'oldest' || /^\d{4}-\d\d(?:-\d\d(?:T[\d:]*Z?)?)?$/.test(which)
+  return which === 'latest' || which === 'oldest' || parsePeriod(which) !== undefined
 }
 
 /**
@@ -130,25 +132,30 @@ function isMoment(which: string): boolean {
  * @param backups all backups of the guest. Among copies of one backup, the first is chosen.
  */
 export function pickBackup(backups: readonly Backup[], {guest, which}: BackupReference): Result<Backup, Failure> {
-  const regular = backups.filter(({safetyCopy}) => safetyCopy !== true)
-  const sorted = [...groupBy(regular, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
+  // A safety copy must not be chosen by accident, so a date alone does not match it.
+  const hasTimeOfDay = which.includes(':')
+  const eligible = backups.filter(({safetyCopy}) => hasTimeOfDay || safetyCopy !== true)
+  const sorted = [...groupBy(eligible, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
   if (sorted.length === 0) return err(noBackup(guest, backups))
   if (which === 'latest' || which === 'oldest') return ok((which === 'latest' ? sorted[0] : sorted.at(-1)) as Backup)
 
-  const prefix = which.replace(/Z$/, '')
-  const [found, another] = sorted.filter(({time}) => time.startsWith(prefix))
-  if (found !== undefined && another === undefined) return ok(found)
-  const times = sorted.filter(({time}) => another === undefined || time.startsWith(prefix)).map(({time}) => time)
+  const period = parsePeriod(which)
+  const matches = sorted.filter(({time}) => period?.includes(Date.parse(time)))
+  const [found, another] = matches
   if (found === undefined) {
-    return fail('not-found', `no backup of ${guest} from ${which} (UTC)`, {
-      hint: times.length === 0 ? seeBackups() : `Backups: ${times.slice(0, 5).join(', ')}`,
+    const times = sorted.slice(0, 5).map(({time}) => formatTime(time))
+    return fail('not-found', `no backup of ${guest} from ${which}`, {
+      hint: `Backups: ${times.join(', ')}`,
       details: {guest, which},
     })
   }
 
-  return fail('ambiguous-name', `${guest} has ${times.length} backups from ${which}`, {
-    hint: `Add the time: ${times.slice(0, 10).join(', ')}`,
-    details: {guest, which, candidates: sorted.filter(({time}) => time.startsWith(prefix)).map(({volume}) => volume)},
+  if (another === undefined) return ok(found)
+
+  const choices = matches.slice(0, 10).map(({time, volume}) => `${volume} (${formatTimeWithZone(time)})`)
+  return fail('ambiguous-name', `${guest} has ${matches.length} backups from ${which}`, {
+    hint: `Use a volume ID or the exact time: ${choices.join(', ')}`,
+    details: {guest, which, candidates: matches.map(({volume}) => volume)},
   })
 }
 

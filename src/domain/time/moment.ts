@@ -1,11 +1,19 @@
 import {ok, type Result} from 'neverthrow'
 import {parseDuration} from './duration.js'
 import {fail, type Failure} from '../failure.js'
+import {formatTime} from './format.js'
 
 /** A moment relative to now, or a date. */
 export type Moment = {readonly agoMs: number} | {readonly at: Date}
 
-const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}))?(Z|[+-]\d{2}:\d{2})?)?$/
+/** A day, a minute or a second that the user has named. */
+interface Period {
+  readonly start: Date
+  /** True if a time, in ms since 1970, is in the period. */
+  includes(time: number): boolean
+}
+
+const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}))?(?: ?(Z|[+-]\d{2}:\d{2}))?)?$/
 
 /**
  * Parses `2h`, `3d`, `2026-01-31`, `2026-01-31T10:00`, `2026-01-31 10:00:05Z`. A date without a time zone is in this
@@ -14,15 +22,29 @@ const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}))?(Z|[+-]
 export function parseMoment(text: string): Result<Moment, Failure> {
   const duration = parseDuration(text)
   if (duration.isOk()) return ok({agoMs: duration.value})
-  const match = DATE.exec(text.trim().toUpperCase())
-  if (match === null) return notOne(text)
-  const [, year, month, day, hour = '00', minute = '00', second = '00', zone = ''] = match
-  const at = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}${zone}`)
+
+  const period = parsePeriod(text)
+  return period === undefined ? notOne(text) : ok({at: period.start})
+}
+
+/**
+ * Parses a date with an optional time and zone; undefined for any other text. Without a zone, the period includes
+ * every time that this machine prints that way, so it covers both occurrences when clocks are set back.
+ */
+export function parsePeriod(text: string): Period | undefined {
+  const normalized = text.trim().toUpperCase().replace(/UTC$/, 'Z')
+  const match = DATE.exec(normalized)
+  if (match === null) return undefined
+
+  const [, year, month, day, hour = '00', minute = '00', second, zone = ''] = match
+  const start = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second ?? '00'}${zone}`)
   // JavaScript reads `2026-02-31` as a day in March, so the date is checked.
   const shown = new Date(`${year}-${month}-${day}T00:00:00Z`)
-  return Number.isNaN(at.getTime()) || Number.isNaN(shown.getTime()) || shown.getUTCDate() !== Number(day)
-    ? notOne(text)
-    : ok({at})
+  if (Number.isNaN(start.getTime()) || shown.getUTCDate() !== Number(day)) return undefined
+  if (zone === '') return {start, includes: (time) => formatTime(time).startsWith(normalized.replace('T', ' '))}
+
+  const end = start.getTime() + (second === undefined ? 60_000 : 1000)
+  return {start, includes: (time) => time >= start.getTime() && time < end}
 }
 
 /**

@@ -38,7 +38,13 @@ describe('names of backups', () => {
   })
 
   it('a backup reference is a volume, or a guest and a time', () => {
-    for (const good of ['web@latest', '101@oldest', 'web@2026-01', 'web@2026-01-02', 'web@2026-01-02T03:04:05Z'])
+    for (const good of [
+      'web@latest',
+      '101@oldest',
+      'web@2026-01-02 03:04:05',
+      'web@2026-01-02',
+      'web@2026-01-02T03:04:05Z',
+    ])
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
     expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
     for (const bad of [
@@ -46,6 +52,7 @@ describe('names of backups', () => {
       'vzdump-qemu-101-2026_01_02-03_04_05.vma',
       'web@',
       'web@newest',
+      'web@2026-02-31',
       'web@yesterday',
       '@latest',
       'nas:iso/x.iso',
@@ -67,22 +74,39 @@ describe('names of backups', () => {
     const pick = (which: string) => pickBackup(all, {guest: 'web', which})
     expect(pick('latest')._unsafeUnwrap().time).to.equal('2026-01-03T03:04:05Z')
     expect(pick('oldest')._unsafeUnwrap().time).to.equal('2026-01-02T03:04:05Z')
-    expect(pick('2026-01-03')._unsafeUnwrap().time).to.equal('2026-01-03T03:04:05Z')
+    expect(pick('2026-01-01')._unsafeUnwrap().time).to.equal('2026-01-02T03:04:05Z')
     expect(pick('2026-01-02T23:00Z')._unsafeUnwrap().time).to.equal('2026-01-02T23:00:00Z')
     expect(pick('2026-01-02')._unsafeUnwrapErr()).to.include({kind: 'ambiguous-name'})
     expect(pick('2025-01-02')._unsafeUnwrapErr()).to.include({kind: 'not-found'})
-    expect(pick('2026-01-02')._unsafeUnwrapErr().hint).to.match(/: 2026-01-02T23:00:00Z, 2026-01-02T03:04:05Z$/)
-    expect(pick('2025-01-02')._unsafeUnwrapErr().hint).to.match(/: 2026-01-03T03:04:05Z, 2026-01-02T23:00:00Z, /)
+    expect(pick('2026-01-02')._unsafeUnwrapErr().hint).to.contain(`${all[2]!.volume} (2026-01-02 15:00:00 -08:00)`)
+    expect(pick('2025-01-02')._unsafeUnwrapErr().hint).to.match(/: 2026-01-02 19:04:05, 2026-01-02 15:00:00, /)
     expect(pickBackup([], {guest: 'web', which: 'latest'})._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 
-  it('a backup reference skips safety copies, and a hint names them', () => {
+  for (const [which, expected] of [
+    ['2026-11-01 01:30:05', 'ambiguous-name'],
+    ['2026-11-01 01:30:05 -07:00', '2026-11-01T08:30:05Z'],
+    ['2026-11-01T01:30-08:00', '2026-11-01T09:30:05Z'],
+    ['2026-11-01T09:30:04Z', 'not-found'],
+    ['2026-03-08 02:30', 'not-found'],
+    ['2026-03-08T03:30', '2026-03-08T10:30:05Z'],
+  ] as const) {
+    it(`when the clocks change in Los Angeles, web@${which} gives ${expected}`, () => {
+      const all = ['2026-03-08T10:30:05Z', '2026-11-01T08:30:05Z', '2026-11-01T09:30:05Z'].map((time) => backup(time))
+      const picked = pickBackup(all, {guest: 'web', which})
+      expect(picked.isOk() ? picked.value.time : picked.error.kind).to.equal(expected)
+    })
+  }
+
+  it('a backup reference without a time skips safety copies, and a hint names them', () => {
     const [old, copy] = ['2026-01-02T03:04:05Z', '2026-01-03T03:04:05Z'].map((time) => ({
       ...backup(time),
       safetyCopy: true as const,
     }))
     const failed = pickBackup([old!, copy!], {guest: 'web', which: 'latest'})._unsafeUnwrapErr()
     expect(failed.hint).to.match(/ nas:backup\/2026-01-03T03:04:05Z$/)
+    expect(pickBackup([old!, copy!], {guest: 'web', which: '2026-01-02'}).isErr()).to.equal(true)
+    expect(pickBackup([old!, copy!], {guest: 'web', which: '2026-01-02 19:04:05'})._unsafeUnwrap()).to.equal(copy)
     expect(noBackup('my db').hint).to.match(/homelab proxmox backup run 'my db'$/)
   })
 

@@ -25,7 +25,8 @@ To delete backups according to a retention policy, use "backup prune".`
   static override strict = false
   static override args = {
     backup: Args.string({
-      description: 'Volume ID of the backup, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31 (a UTC date).',
+      description:
+        'Volume ID of the backup, or GUEST@latest, GUEST@oldest, GUEST@2026-01-31 or "GUEST@2026-01-31 03:30:05" (local time).',
       required: true,
     }),
   }

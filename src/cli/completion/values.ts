@@ -97,7 +97,7 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
   upid: ({names}) =>
     names
       .rows(['proxmox', 'task', 'list'])
-      .map((row) => [text(row['upid']), `${text(row['type'])} ${text(row['id'])} ${text(row['state'])}`]),
+      .map((row) => [text(row['shortId']), `${text(row['description'])} (${text(row['state'])})`]),
   vm: guests(({template, type}) => type === 'qemu' && template !== 1),
 }
 

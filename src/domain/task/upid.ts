@@ -27,8 +27,8 @@ export function parseUpid(text: string): Upid | undefined {
 export function readUpid(text: string): Result<Upid, Failure> {
   const upid = parseUpid(text)
   return upid === undefined
-    ? fail('usage', `invalid UPID "${text}"`, {
-        hint: prose`To list tasks with their UPIDs: ${homelab`proxmox task list`}`,
+    ? fail('usage', `invalid task ID "${text}"`, {
+        hint: prose`To list tasks with their IDs: ${homelab`proxmox task list`}`,
         details: {field: 'upid', value: text},
       })
     : ok(upid)

@@ -1,9 +1,12 @@
 import {err, errAsync, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {vmidIn} from '../../domain/guest.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import {hasOnNode, type Permissions} from '../../domain/access/privileges.js'
+import {describeTasks, type DescribedTask} from '../../domain/task/describe.js'
+import {isShortTaskId, shortTaskId} from '../../domain/task/short-id.js'
+import {readUpid} from '../../domain/task/upid.js'
 import type {TaskState, TaskSummary} from '../../domain/task/task.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {TaskEnding, TaskFilter} from '../../repositories/node/tasks.js'
@@ -29,8 +32,8 @@ export interface TaskQuery {
 }
 
 /** Tasks, newest first. */
-interface TaskOverview {
-  readonly tasks: TaskSummary[]
+interface TaskOverview<Task = TaskSummary> {
+  readonly tasks: Task[]
   /** Nodes whose tasks are missing. */
   readonly missing: readonly {readonly node: string; readonly reason: string}[]
   /** Nodes on which the login lacks Sys.Audit, so that only its own tasks are listed. */
@@ -42,6 +45,9 @@ const ENDINGS: Readonly<Record<Exclude<TaskState, 'running'>, readonly TaskEndin
   warnings: ['warning'],
   failed: ['error', 'unknown'],
 }
+
+/** The API has no value for "no limit". A node rotates its task index long before it reaches this size. */
+const ALL_TASKS: TaskQuery = {nodes: [], states: [], limit: 1_000_000}
 
 /** Lists the tasks of all nodes. */
 export class TaskListService extends Service {
@@ -56,6 +62,36 @@ export class TaskListService extends Service {
       this.vmidOf(query.guest),
       this.access.permissions().orElse(() => okAsync<Permissions>({})),
     ]).andThen(([nodes, vmid, permissions]) => new ResultAsync(this.gather(nodes, {...query, vmid}, permissions)))
+  }
+
+  /** Like `list`, with short IDs and descriptions. */
+  listDescribed(query: TaskQuery): ResultAsync<TaskOverview<DescribedTask>, Failure> {
+    return ResultAsync.combine([this.list(query), this.cluster.resources('vm')]).map(([overview, {guests}]) => ({
+      ...overview,
+      tasks: describeTasks(overview.tasks, guests),
+    }))
+  }
+
+  /**
+   * Turns short IDs and UPIDs into distinct UPIDs. Only short IDs need requests. Fails with `usage`, `not-found` or
+   * `ambiguous-name`, or with `node-offline` if the task may be on a node that did not answer.
+   */
+  resolve(ids: readonly string[]): ResultAsync<string[], Failure> {
+    return this.steps(async function* () {
+      const upids = new Set<string>()
+      let overview: TaskOverview | undefined
+      for (const id of ids) {
+        if (isShortTaskId(id)) {
+          overview ??= yield* this.list(ALL_TASKS)
+          upids.add(yield* findUpid(id, overview))
+        } else {
+          yield* readUpid(id)
+          upids.add(id)
+        }
+      }
+
+      return ok([...upids])
+    })
   }
 
   private nodesOf(named: readonly string[]): ResultAsync<ClusterNode[], Failure> {
@@ -134,6 +170,30 @@ export class TaskListService extends Service {
     const ended = await this.taskList.list(node, {...filter, source: 'archive', endings})
     return ended.map((tasks) => [...tasks, ...running.value])
   }
+}
+
+function findUpid(shortId: string, {missing, tasks}: TaskOverview): Result<string, Failure> {
+  const candidates = tasks.map(({upid}) => upid).filter((upid) => shortTaskId(upid) === shortId)
+  if (candidates.length > 1) {
+    return fail('ambiguous-name', `${shortId} matches ${candidates.length} tasks`, {
+      hint: `Use one of their UPIDs: ${candidates.join(' ')}`,
+      details: {candidates},
+    })
+  }
+
+  const [upid] = candidates
+  if (upid !== undefined) return ok(upid)
+
+  if (missing.length > 0) {
+    const reasons = missing.map(({node, reason}) => `tasks of ${node} are missing: ${reason}`)
+    return fail('node-offline', `cannot find task ${shortId}; ${reasons.join('; ')}`, {
+      hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
+    })
+  }
+
+  return fail('not-found', `task ${shortId} not found`, {
+    hint: prose`To list tasks with their IDs: ${homelab`proxmox task list`}`,
+  })
 }
 
 function offlineNode(failed: Failure, node: string): Failure {

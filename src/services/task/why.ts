@@ -1,8 +1,9 @@
-import {ok, ResultAsync} from 'neverthrow'
+import {ok, type Result, ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {TaskCause} from '../../domain/task/cause.js'
 import {relevantLogLines, type LogLine} from '../../domain/task/log.js'
+import {isShortTaskId} from '../../domain/task/short-id.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {causesOf, guestAt, type AffectedGuest} from './causes.js'
@@ -28,11 +29,20 @@ export class TaskWhyService extends Service {
   private readonly tasks = this.pve.service(TaskService)
   private readonly lists = this.pve.service(TaskListService)
 
-  /** @param what a UPID, or the name or VMID of a guest whose last failed task is explained */
+  /** @param what a short ID or UPID, or the name or VMID of a guest whose last failed task is explained */
   explain(what: string): ResultAsync<TaskExplanation, Failure> {
-    return what.startsWith('UPID')
-      ? this.explainTask(what)
-      : this.lastFailed(what).andThen((upid) => this.explainTask(upid))
+    return new ResultAsync(this.findTask(what)).andThen((upid) => this.explainTask(upid))
+  }
+
+  private async findTask(what: string): Promise<Result<string, Failure>> {
+    if (what.startsWith('UPID')) return ok(what)
+    if (!isShortTaskId(what)) return this.lastFailed(what)
+
+    const task = await this.lists.resolve([what]).map(([upid]) => upid!)
+    if (task.isOk() || task.error.kind === 'ambiguous-name') return task
+
+    // A guest's name or VMID can look like a short ID.
+    return this.lastFailed(what).orElse(() => task)
   }
 
   private lastFailed(guest: string): ResultAsync<string, Failure> {

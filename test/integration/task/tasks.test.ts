@@ -32,6 +32,22 @@ for (const pveVersion of RELEASES) {
       return json().error.upid
     }
 
+    it('every task command accepts the short ID, which stays the same when the task ends', async () => {
+      const upid = await hanging('vm', 'scratch')
+      const [{shortId}] = (await task('list')).result
+      for (const verb of ['show', 'log', 'stop', 'why']) {
+        expect((await task(verb, shortId)).result, verb).to.include({upid})
+      }
+
+      expect((await task('wait', shortId, upid)).result.error).to.include({upid})
+    })
+
+    it('task why accepts a guest whose name looks like a short ID', async () => {
+      const upid = await failing('no memory')
+      await cluster.run(['proxmox', 'vm', 'rename', 'scratch', 'cafe0001'])
+      expect((await task('why', 'cafe0001')).result).to.include({upid})
+    })
+
     describe('list', () => {
       it('task list merges all nodes, newest first, and accepts filters', async () => {
         await start('lxc', 'playground')
@@ -188,7 +204,7 @@ for (const pveVersion of RELEASES) {
         for (const verb of ['wait', 'stop']) {
           const {exitCode, json} = await cluster.run(['proxmox', 'task', verb, 'UPID', 'x', '--json'])
           expect(exitCode, verb).to.equal(2)
-          expect(json().error.message).to.equal('invalid UPID "UPID"')
+          expect(json().error.message).to.equal('invalid task ID "UPID"')
         }
 
         expect(cluster.requests).to.deep.equal([])

@@ -4,7 +4,8 @@ import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {taskColumns} from '../../../cli/task/table.js'
 import {defined} from '../../../domain/defined.js'
 import {momentAt} from '../../../domain/time/moment.js'
-import {TASK_STATES, type TaskState, type TaskSummary} from '../../../domain/task/task.js'
+import type {DescribedTask} from '../../../domain/task/describe.js'
+import {TASK_STATES, type TaskState} from '../../../domain/task/task.js'
 import {TaskListService} from '../../../services/task/list.js'
 
 const taskListFlags = {
@@ -27,9 +28,11 @@ const taskListFlags = {
   limit: countFlag({description: 'Maximum number of tasks to show.', default: 50}),
 }
 
-export default class TaskList extends ListCommand<TaskSummary, FlagValues<typeof taskListFlags>> {
+export default class TaskList extends ListCommand<DescribedTask, FlagValues<typeof taskListFlags>> {
   static override summary = 'List running and recent tasks.'
   static override description = `The task list covers all online nodes and shows the newest tasks first. Without the Sys.Audit privilege on a node, you see only your own tasks on that node.
+
+On a terminal, each row starts with a short ID, which the other task commands accept in place of the UPID. Piped output shows the UPID.
 
 The --guest filter does not match backup tasks that cover several guests. Use --type vzdump to find backup tasks that cover several guests.`
 
@@ -57,7 +60,7 @@ The --guest filter does not match backup tasks that cover several guests. Use --
     if (since !== undefined && until !== undefined && momentAt(since, now) > momentAt(until, now))
       this.fail('usage', '--since is later than --until', {hint: 'Swap the two values'})
     const service = await this.use(TaskListService)
-    const listed = await service.list({
+    const listed = await service.listDescribed({
       nodes: flags.node ?? [],
       states,
       limit: flags.limit,

@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {BaseCommand} from '../../../cli/base-command.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
 import {EXIT_CODES, type FailureKind} from '../../../domain/failure.js'
 import type {TaskOutcome} from '../../../domain/task/task.js'
@@ -7,13 +7,15 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {kindOfTaskExit} from '../../../services/task/causes.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
-export default class TaskLog extends BaseCommand {
+export default class TaskLog extends TaskCommand {
   static override summary = "Print a task's log."
   static override description = `Use --follow to stream the task log until the task ends. With --follow, the exit code reflects the task's result: 0 for success, and usually 7 for failure.
 
 To find out why a task failed, use "task why".`
 
-  static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
+  static override args = {
+    upid: Args.string({description: 'Short ID or UPID of the task, as shown by "task list".', required: true}),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %> "$UPID"',
     '<%= config.bin %> <%= command.id %> "$UPID" --follow',
@@ -28,7 +30,7 @@ To find out why a task failed, use "task why".`
   async run() {
     const {args, flags} = await this.parse(TaskLog)
     const tasks = await this.use(TaskService)
-    const {upid} = args
+    const upid = await this.upid(args.upid)
     if (!flags.follow) {
       const lines = await this.unwrap(tasks.log(upid))
       return this.present({upid, lines}, {text: lines.join('\n'), verbatim: true})

@@ -1,12 +1,14 @@
 import {Args} from '@oclif/core'
-import {BaseCommand} from '../../../cli/base-command.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {taskColumns} from '../../../cli/task/table.js'
 import {TaskService} from '../../../services/task/tasks.js'
 import type {TaskSummary} from '../../../domain/task/task.js'
 
-export default class TaskShow extends BaseCommand<TaskSummary> {
+export default class TaskShow extends TaskCommand<TaskSummary> {
   static override summary = "Show a task's status."
-  static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
+  static override args = {
+    upid: Args.string({description: 'Short ID or UPID of the task, as shown by "task list".', required: true}),
+  }
   static override examples = ['<%= config.bin %> <%= command.id %> "$UPID"']
 
   protected override readonly queryKind = 'details'
@@ -14,7 +16,8 @@ export default class TaskShow extends BaseCommand<TaskSummary> {
   async run(): Promise<TaskSummary> {
     const {args} = await this.parse(TaskShow)
     const tasks = await this.use(TaskService)
-    return this.present(await this.unwrap(tasks.show(args.upid)), {
+    const upid = await this.upid(args.upid)
+    return this.present(await this.unwrap(tasks.show(upid)), {
       columns: taskColumns.map((column) => ({...column, default: true})),
     })
   }

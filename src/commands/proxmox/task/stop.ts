@@ -1,18 +1,17 @@
 import {Args} from '@oclif/core'
-import {BaseCommand} from '../../../cli/base-command.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {runChanges} from '../../../cli/change.js'
 import {dryRunFlag, waitFlags} from '../../../cli/flags.js'
-import {readUpid} from '../../../domain/task/upid.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
-export default class TaskStop extends BaseCommand {
+export default class TaskStop extends TaskCommand {
   static override summary = 'Stop running tasks.'
   static override description =
     'Stopping a task does not undo its work, although some tasks clean up after themselves. When you stop a task, Proxmox VE gives it five seconds to exit before killing it. Stopping a task that has already finished does nothing.'
 
   static override strict = false
   static override args = {
-    upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
+    upid: Args.string({description: 'Short IDs or UPIDs of the tasks, as shown by "task list".', required: true}),
   }
   static override examples = [
     '<%= config.bin %> <%= command.id %> "$UPID"',
@@ -23,8 +22,7 @@ export default class TaskStop extends BaseCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(TaskStop)
-    const targets = [...new Set(argv as string[])]
-    for (const upid of targets) this.unwrap(readUpid(upid))
+    const targets = await this.upids(argv as string[])
     const tasks = await this.use(TaskService)
     return runChanges(
       this,

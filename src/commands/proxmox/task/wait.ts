@@ -1,17 +1,16 @@
 import {Args, Flags} from '@oclif/core'
-import {BaseCommand} from '../../../cli/base-command.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
 import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
 import {exitCodeOfResults, failedText, showResults, type Results} from '../../../cli/output/results.js'
 import type {TaskReport} from '../../../domain/task/task.js'
-import {readUpid} from '../../../domain/task/upid.js'
 import {joinProse} from '../../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
 type TaskWaitOutput = Results<TaskReport> | TaskReport
 
-export default class TaskWait extends BaseCommand<TaskWaitOutput> {
+export default class TaskWait extends TaskCommand<TaskWaitOutput> {
   static override summary = 'Wait for tasks to finish.'
   static override description = `By default, the command waits until all the tasks that you name have finished. With --any, it returns when the first one succeeds or fails, and reports the rest as skipped.
 
@@ -19,7 +18,7 @@ ${NOTIFY_HELP}`
 
   static override strict = false
   static override args = {
-    upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
+    upid: Args.string({description: 'Short IDs or UPIDs of the tasks, as shown by "task list".', required: true}),
   }
   static override examples = [
     '<%= config.bin %> <%= command.id %> "$UPID"',
@@ -37,8 +36,7 @@ ${NOTIFY_HELP}`
 
   async run(): Promise<TaskWaitOutput> {
     const {argv, flags} = await this.parse(TaskWait)
-    const upids = [...new Set(argv as string[])]
-    for (const upid of upids) this.unwrap(readUpid(upid))
+    const upids = await this.upids(argv as string[])
     const tasks = await this.use(TaskService)
     this.progress.start(upids.length === 1 ? `wait for ${upids[0]}` : `wait for ${upids.length} tasks`)
     // Waits for all tasks at the same time. With `--any` or `--fail-fast`, one result ends the wait for the others.

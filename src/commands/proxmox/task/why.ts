@@ -1,10 +1,10 @@
 import {Args} from '@oclif/core'
-import {BaseCommand} from '../../../cli/base-command.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {TaskWhyService, type TaskExplanation} from '../../../services/task/why.js'
 
-export default class TaskWhy extends BaseCommand<TaskExplanation> {
+export default class TaskWhy extends TaskCommand<TaskExplanation> {
   static override summary = 'Explain why a task failed and what to do next.'
   static override description = `The output shows the errors and warnings from the task log. For known task errors, the output also names the cause and suggests a command to run next.
 
@@ -12,7 +12,8 @@ export default class TaskWhy extends BaseCommand<TaskExplanation> {
 
   static override args = {
     upid: Args.string({
-      description: 'Task ID (UPID), or the name or VMID of a guest to explain its most recent failed task.',
+      description:
+        'Short ID or UPID of the task, or the name or VMID of a guest to explain its most recent failed task.',
       required: true,
     }),
   }

@@ -62,3 +62,46 @@ describe('the list of tasks', () => {
     expect(await list({guest: 'gone'})).to.equal('not-found')
   })
 })
+
+describe('short task IDs', () => {
+  const upid = (pid: string) => `UPID:a:${pid}:00000001:6B017633:vzdump:100:root@pam:`
+  // Both UPIDs have this short ID.
+  const SHORT_ID = '5c9ef58f'
+  const [FIRST, SECOND] = [upid('0000F67D'), upid('0001B2FF')]
+
+  function resolve(id: string, upids: readonly string[], otherNode = 'online') {
+    const pve = new StubPve()
+    const nodes = [
+      {node: 'a', status: 'online'},
+      {node: 'b', status: otherNode},
+    ]
+    pve.stub(Inventory).resources.returns(okAsync({nodes} as never))
+    pve.stub(AccessRepository).permissions.returns(okAsync({}))
+    pve.stub(TaskRepository).list.callsFake((node, filter) => {
+      const listed = node === 'a' ? upids.slice(0, filter?.limit) : []
+      return okAsync(listed.map((text) => ({upid: text, startedAt: '2026-01-01T00:00:00Z'}) as never))
+    })
+    return pve
+      .service(TaskListService)
+      .resolve([id])
+      .match(
+        ([found]) => found,
+        ({kind}) => kind,
+      )
+  }
+
+  it('a short ID finds an old task, also while another node is offline', async () => {
+    const newer = Array.from({length: 2000}, (_, index) => upid(String(10_000_000 + index)))
+    expect(await resolve(SHORT_ID, [...newer, FIRST], 'offline')).to.equal(FIRST)
+  })
+
+  it('an ambiguous or incomplete short ID is refused', async () => {
+    expect(await resolve(SHORT_ID, [FIRST, SECOND])).to.equal('ambiguous-name')
+    expect(await resolve(SHORT_ID.slice(0, 4), [FIRST])).to.equal('usage')
+  })
+
+  it('a short ID is only reported as not found if every node answered', async () => {
+    expect(await resolve(SHORT_ID, [])).to.equal('not-found')
+    expect(await resolve(SHORT_ID, [], 'offline')).to.equal('node-offline')
+  })
+})

@@ -26,7 +26,7 @@ const asFirstLine = (value: unknown): string => String(value ?? '').split('\n')[
 export const backupColumns: readonly Column<WithCreatedAt<Backup>>[] = [
   {key: 'createdAt', header: 'TIME', format: asTime},
   {key: 'vmid', header: 'VMID', align: 'right'},
-  {key: 'guest'},
+  {key: 'guest', whole: true},
   {key: 'type', default: false},
   {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
   {key: 'format', default: false},
@@ -37,7 +37,7 @@ export const backupColumns: readonly Column<WithCreatedAt<Backup>>[] = [
   {key: 'storage', default: false, whole: true, terminal: {default: true}},
   {key: 'node', default: false},
   {key: 'shared', format: asTick, default: false},
-  {key: 'volume', isId: true, rank: 2},
+  {key: 'volume', whole: true, rank: 2},
 ]
 
 export const backupFields: readonly Column<WithCreatedAt<Backup>>[] = [

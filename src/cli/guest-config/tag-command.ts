@@ -117,7 +117,7 @@ export abstract class GuestTagListCommand extends BaseCommand<TagUse[]> {
         : [await this.unwrap(guests.find(this.guestType, args.name))]
     return this.present(tagUses(chosen), {
       columns: [
-        {key: 'tag'},
+        {key: 'tag', whole: true},
         {key: 'count', header: `${guestNoun(this.guestType)}S`.toUpperCase()},
         {key: 'guests', header: 'NAMES'},
       ],

@@ -18,11 +18,10 @@ export interface Column<Row> {
   readonly align?: 'left' | 'right'
   /**
    * True if the column is never shortened or omitted on a narrow terminal, e.g. because another command takes its value
-   * as an argument. By default, only names, states, addresses and times are essential.
+   * as an argument. By default, only names, states, addresses and times are essential. With a `rank`, the column is
+   * shown whole or not at all.
    */
   readonly whole?: boolean
-  /** A long identifier, which is shortened first on a narrow terminal. */
-  readonly isId?: boolean
   /** A sentence, which is shortened last. */
   readonly isText?: boolean
   /** A text that must be read completely: if the table is too wide, or the text suggests a command, it is printed below it. */

@@ -1,6 +1,6 @@
 import {fieldAt, headerOf, type Column} from './columns.js'
 import {asTime} from './human.js'
-import {printable, textWidth, truncate, truncateMiddle} from './text-width.js'
+import {printable, textWidth, truncate} from './text-width.js'
 import {wrapHelp, wrapProse} from './wrap.js'
 import type {Hints} from './hints.js'
 import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
@@ -22,8 +22,6 @@ interface TableOptions {
 const GAP = '  '
 /** Minimum width of a shortened text. */
 const MIN_WIDTH = 12
-/** Minimum width of a shortened volume name or UPID. */
-const MIN_ID_WIDTH = 24
 const MIN_TEXT_WIDTH = 40
 /** Columns that are never shortened or omitted: names, states, addresses and times. */
 const ESSENTIAL = /(^|\.)(name|vmid|status|state|outcome|ip\w*|address\w*)$/i
@@ -54,7 +52,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
   const line = (i: number): string =>
     shown
       .map(({column, lines, right, width}) => {
-        const text = (column.isId === true ? truncateMiddle : truncate)(lines[i] ?? '', width)
+        const text = truncate(lines[i] ?? '', width)
         const fill = ' '.repeat(width - textWidth(text))
         const painted = paint === undefined || (options.header && i === 0) ? text : paint(text, column)
         return right ? fill + painted : painted + fill
@@ -163,7 +161,7 @@ function chooseByRank<Row>(
   for (const entry of all.toSorted((a, b) => (a.column.rank ?? 0) - (b.column.rank ?? 0))) {
     const {column, right, width} = entry
     const free = maxWidth - lineWidth([...chosen.values()]) - GAP.length
-    const minWidth = right || column.isId ? width : Math.min(width, MIN_WIDTH)
+    const minWidth = right || column.whole ? width : Math.min(width, MIN_WIDTH)
     if (column.rank === undefined) chosen.set(column, entry)
     else if (minWidth <= free) chosen.set(column, {...entry, width: Math.min(width, free)})
   }
@@ -172,7 +170,7 @@ function chooseByRank<Row>(
 }
 
 /**
- * Chooses columns so that a line fits: first UPIDs and volume names are shortened, then the columns on the right. The result can
+ * Chooses columns so that a line fits: texts are shortened, or else columns on the right are omitted. The result can
  * still be too wide if only essential columns are left.
  */
 function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: TableOptions): readonly Measured<Row>[] {
@@ -182,17 +180,13 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
   for (let shown = all; ;) {
     const excess = lineWidth(shown) - maxWidth
     if (excess <= 0) return shown
-    const id = shown.find(({column}) => column.isId === true)
-    if (id !== undefined && id.width - excess >= MIN_ID_WIDTH)
-      return shown.map((entry) => (entry === id ? {...entry, width: entry.width - excess} : entry))
+
     // Numbers are never shortened, because half a number would be wrong.
-    const shortened =
-      id === undefined ? shorten(shown, excess, (entry) => !entry.right && !isEssential(entry)) : undefined
+    const shortened = shorten(shown, excess, (entry) => !entry.right && !isEssential(entry))
     if (shortened !== undefined) return shortened
-    const optional = shown.filter((entry) => entry !== id && !isEssential(entry) && entry.column.isText !== true)
-    // The first column is never omitted, because it identifies the row.
-    const victim =
-      id === undefined || id === shown[0] ? (optional.findLast(({column}) => !column.dropLast) ?? optional.at(-1)) : id
+
+    const optional = shown.filter((entry) => !isEssential(entry) && entry.column.isText !== true)
+    const victim = optional.findLast(({column}) => !column.dropLast) ?? optional.at(-1)
     if (!mayDrop || victim === undefined) return shown
     shown = shown.filter((entry) => entry !== victim)
   }

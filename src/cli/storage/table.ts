@@ -50,15 +50,15 @@ const stateColumns: readonly Column<StorageOnNode>[] = [
 ]
 
 export const volumeColumns: readonly Column<VolumeRow>[] = [
-  {key: 'volume', isId: true},
-  {key: 'node'},
-  {key: 'content', header: 'TYPE'},
-  {key: 'format'},
-  {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
+  {key: 'volume', whole: true},
+  {key: 'node', whole: true, rank: 1},
+  {key: 'content', header: 'TYPE', rank: 5},
+  {key: 'format', rank: 7},
+  {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right', rank: 2},
   {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right', default: false},
-  {key: 'vmid', header: 'VMID', align: 'right'},
-  {key: 'guest'},
-  {key: 'createdAt', header: 'CREATED', format: asTime},
+  {key: 'vmid', header: 'VMID', align: 'right', rank: 4},
+  {key: 'guest', whole: true, rank: 3},
+  {key: 'createdAt', header: 'CREATED', format: asTime, whole: true, rank: 6},
   {key: 'storage', default: false},
   {key: 'guestType', default: false},
   {key: 'parent', default: false},

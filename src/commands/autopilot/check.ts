@@ -55,7 +55,7 @@ export default class AutopilotCheck extends AutopilotCommand {
         {key: 'uptime', format: asPercent, align: 'right'},
         {key: 'since', format: asTime},
         {key: 'cause'},
-        {key: 'problem'},
+        {key: 'problem', isText: true, isFootnote: true},
       ],
       empty: prose`nothing to check. To add a health check: ${homelab`autopilot add check`}`,
     })

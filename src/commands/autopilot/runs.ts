@@ -35,11 +35,11 @@ export default class AutopilotRuns extends AutopilotCommand {
       return this.present(output, {
         ...(this.format === 'table' && {rows: steps.flatMap((step) => [step, ...phaseRows(step)])}),
         columns: [
-          {key: 'service'},
+          {key: 'service', whole: true},
           {key: 'outcome'},
           {key: 'startedAt', header: 'STARTED', format: asTime},
           {key: 'endedAt', header: 'ENDED', format: asTime, default: false},
-          {key: 'upid', default: false, isId: true},
+          {key: 'upid', default: false, whole: true},
           {key: 'summary', header: 'RESULT'},
         ],
         nameKey: 'service',

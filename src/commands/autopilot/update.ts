@@ -104,7 +104,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     )
     return this.present(rows, {
       columns: [
-        {key: 'service'},
+        {key: 'service', whole: true},
         {key: 'name', header: 'UPDATE'},
         {key: 'installed'},
         {key: 'available'},

@@ -152,14 +152,14 @@ describe('tables', () => {
     expect(text).to.equal(`${'x'.repeat(22)}…  short\n`)
   })
 
-  it('a narrow table drops UPIDs first, then columns from the right, but never essential ones', () => {
+  it('a narrow table drops ranked columns first, then columns from the right, but never essential ones', () => {
     const upid = 'UPID:pve1:000003EF:0AD0F581:6B26D8C1:vzdump:100:root@pam:'
     const row = {status: 'running', startedAt: '2026-01-31T12:00:05Z', cpus: 4, upid, user: 'root@pam', bytes: 12_345}
     const columns = [
       {key: 'status'},
       {key: 'startedAt', format: asTime},
       {key: 'cpus'},
-      {key: 'upid', isId: true},
+      {key: 'upid', whole: true, rank: 1},
       {key: 'user'},
       {key: 'bytes'},
     ]
@@ -168,19 +168,9 @@ describe('tables', () => {
         .split('\n')[0]
         ?.split(/  +/)
     expect(headers()).to.deep.equal(['STATUS', 'STARTED AT', 'CPUS', 'UPID', 'USER', 'BYTES'])
-    expect(headers(80)).to.deep.equal(['STATUS', 'STARTED AT', 'CPUS', 'UPID', 'USER', 'BYTES'])
     expect(headers(60)).to.deep.equal(['STATUS', 'STARTED AT', 'CPUS', 'USER', 'BYTES'])
     expect(headers(40)).to.deep.equal(['STATUS', 'STARTED AT', 'CPUS'])
     expect(headers(10)).to.deep.equal(['STATUS', 'STARTED AT'])
-  })
-
-  it('a narrow table keeps both ends of a volume name, and its column if it identifies the row', () => {
-    const volume = 'local:backup/vzdump-qemu-100-2026_12_19-22_21_56.vma.zst'
-    const columns = [{key: 'volume', isId: true}, {key: 'format'}, {key: 'size'}]
-    const table = (maxWidth: number) =>
-      renderTable([{volume, format: 'vma.zst', size: 12}], columns, {header: false, maxWidth})
-    expect(table(50)).to.equal('local:backup/vzdum…9-22_21_56.vma.zst  vma.zst  12\n')
-    expect(table(30)).to.equal('local:backup/v…2_21_56.vma.zst\n')
   })
 
   it('a narrow table never truncates numbers or identifiers', () => {

@@ -5,7 +5,7 @@ import type {Survivor} from '../../backup/catalog/survival.js'
 /** Returns the table columns of `autopilot status --lost`, which shows the backups that would survive a disaster. */
 export function survivorColumns(rows: readonly Survivor[]): Column<Survivor>[] {
   return [
-    {key: 'service'},
+    {key: 'service', whole: true},
     {key: 'state', default: false},
     {key: 'isThere', header: 'ORIGINAL', format: (survives) => (survives === true ? 'survives' : 'lost')},
     {key: 'place', header: 'BACKUP IN'},

@@ -32,7 +32,7 @@ Each node runs a backup job in its own local time. If your nodes are in differen
   protected readonly noun = 'runs'
   protected readonly columns: readonly Column<PlannedRun>[] = [
     {key: 'at', header: 'AT', format: (value, run) => run.localTime?.replace('T', ' ') ?? asTime(value)},
-    {key: 'job'},
+    {key: 'job', whole: true},
     {key: 'schedule'},
     {
       key: 'saves',

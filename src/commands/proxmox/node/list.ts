@@ -16,7 +16,7 @@ export default class NodeList extends ListCommand<ClusterNode> {
 
   protected readonly noun = 'nodes'
   protected readonly columns = [
-    {key: 'node'},
+    {key: 'node', whole: true},
     {key: 'status'},
     {key: 'cpus', header: 'CPUS', align: 'right' as const},
     {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right' as const},

@@ -19,7 +19,7 @@ export default class NodeServices extends ListCommand<NodeService, FlagValues<ty
 
   protected readonly noun = 'services'
   protected readonly columns = [
-    {key: 'service'},
+    {key: 'service', whole: true},
     {key: 'state'},
     {key: 'unitState', header: 'UNIT'},
     {key: 'activeState', header: 'ACTIVE', default: false},

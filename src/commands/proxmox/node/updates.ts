@@ -31,7 +31,7 @@ export default class NodeUpdates extends ListCommand<NodeUpdate, UpdateFlags, No
   protected readonly noun = 'updates'
   protected readonly columns = [
     {key: 'node', default: false},
-    {key: 'package'},
+    {key: 'package', whole: true},
     {key: 'installedVersion', header: 'INSTALLED'},
     {key: 'version'},
     {key: 'origin'},

@@ -26,7 +26,7 @@ An image definition accepts these keys: url, checksumUrl or checksum (sha256:…
     {key: 'osType', header: 'OS', default: false},
     {key: 'cpu', header: 'CPU', default: false},
     {key: 'firmware', default: false},
-    {key: 'url', header: 'URL', isId: true},
+    {key: 'url', header: 'URL', whole: true, rank: 1},
     {key: 'checksumUrl', header: 'CHECKSUMS', default: false},
     {key: 'checksum', default: false},
   ]

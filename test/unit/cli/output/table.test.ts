@@ -58,12 +58,11 @@ describe('a table on a narrow terminal', () => {
     it(`has columns of ${shown.join(', ')} in ${maxWidth}: a sentence keeps more than a note`, () =>
       expect(widths(messages, columns, maxWidth)).to.deep.equal(shown))
 
-  it('shortens an identifier to 24, then leaves it out', () => {
+  it('shows an optional identifier whole or not at all', () => {
     const row = {name: 'web', volume: 'v'.repeat(40), user: 'u'.repeat(20)}
-    const columns = [{key: 'name'}, {key: 'volume', isId: true}, {key: 'user'}]
-    expect(widths(row, columns, 66)).to.deep.equal([3, 39, 20])
-    expect(widths(row, columns, 51)).to.deep.equal([3, 24, 20])
-    expect(widths(row, columns, 50)).to.deep.equal([3, 20])
+    const columns = [{key: 'name'}, {key: 'volume', whole: true, rank: 1}, {key: 'user'}]
+    expect(widths(row, columns, 67)).to.deep.equal([3, 40, 20])
+    expect(widths(row, columns, 66)).to.deep.equal([3, 20])
   })
 
   const cuts: readonly [text: string, width: number, end: string, middle: string][] = [

@@ -37,7 +37,7 @@ export default class NodeDiskList extends BaseCommand<PhysicalDisk[]> {
       nameKey: 'device',
       columns: [
         {key: 'node'},
-        {key: 'device'},
+        {key: 'device', whole: true},
         {key: 'type'},
         {key: 'model'},
         {key: 'serial'},

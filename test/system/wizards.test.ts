@@ -122,6 +122,18 @@ describe('interactive prompts', () => {
     fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
   })
 
+  for (const command of ['snapshot create', 'backup run']) {
+    it(`${command} without a guest opens the picker`, async () => {
+      const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder}
+      const env = {...cluster.env, ...home, PATH: process.env.PATH ?? '', TERM: 'xterm'}
+      session = new PtySession(`${HOMELAB} proxmox ${command} --dry-run`, env, {cols: 80, rows: 40})
+      await session.sees(/Which guest[^]*dns/)
+      session.type(ENTER)
+      await session.sees(/would .* db \(VM 100\)/)
+      await session.exited
+    })
+  }
+
   for (const [name, [argv, ...steps]] of Object.entries(WIZARDS))
     for (const [cols, colors] of TERMINALS)
       it(`${name}, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {

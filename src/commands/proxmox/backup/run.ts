@@ -1,5 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {err, ok, type Result} from 'neverthrow'
+import type {Typed} from '../../../cli/ask-missing.js'
 import {backupTimeoutFlag} from '../../../cli/backup/run-flags.js'
 import {backUpGuests, type BackupRunOutput} from '../../../cli/backup/run.js'
 import {BaseCommand} from '../../../cli/base-command.js'
@@ -12,7 +13,9 @@ import {
   waitFlags,
   warningsFlag,
 } from '../../../cli/flags.js'
+import {isSelection} from '../../../cli/guest/action-command.js'
 import type {FlagValues} from '../../../cli/list-command.js'
+import type {Question} from '../../../cli/terminal/questions.js'
 import {notesTemplate} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
@@ -95,6 +98,11 @@ The exit code is 12 if the command cannot tell whether a backup started.`
       several: flags.all || selectors.length > 0 || names.length > 1,
       requestFor: (guest) => this.withStorage(guest, request),
     })
+  }
+
+  protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
+    const hasGuests = argv.length > 0 || isSelection(flags) || flags['pool'] !== undefined
+    return hasGuests ? [] : [{key: 'guest', ask: 'Which guest?'}]
   }
 
   /** Chooses a storage for the guest and prints the choice, unless `--storage` names one. */

@@ -1,4 +1,5 @@
 import {Flags} from '@oclif/core'
+import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
@@ -9,6 +10,7 @@ import {
   type SnapshotOutput,
 } from '../../../cli/snapshot/change.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
+import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {DEFAULT_NAME_PATTERN} from '../../../domain/snapshot/snapshot.js'
@@ -83,6 +85,10 @@ The name can contain the placeholders {name}, {vmid}, {date} and {time}. A snaps
       planned: plannedText,
       done: createdText,
     })
+  }
+
+  protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
+    return argv.length > 0 || isSelection(flags) ? [] : [{key: 'name', ask: 'Which guest?'}]
   }
 
   private async refuseGuestName(word: string): Promise<void> {

@@ -1,6 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel, type Guest} from '../../domain/guest.js'
+import type {Guest} from '../../domain/guest.js'
 import {guestsOfJob} from '../../domain/job/job.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -86,7 +86,7 @@ export class BackupStorages extends Service {
     const reason = reasonFor(chosen, job?.id, ofNode.includes(storage)) + unknownJobs
     return ok({
       request: {...request, storage, ...(mayHoldJob && {remove: false as const})},
-      note: `${guestLabel(guest)}: using ${storage}, ${reason}. To choose another: --storage`,
+      note: `using ${storage}, ${reason}. To choose another: --storage`,
       warnings,
     })
   }

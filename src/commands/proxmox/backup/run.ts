@@ -86,6 +86,9 @@ The exit code is 12 if the command cannot tell whether a backup started.`
     ...warningsFlag,
   }
 
+  /** The notes and warnings about storages that were printed. Most guests share them. */
+  private readonly printed = new Set<string>()
+
   async run(): Promise<BackupRunOutput> {
     const {argv, flags} = await this.parse(BackupRun)
     const request = this.unwrap(backupRequest(flags))
@@ -111,9 +114,20 @@ The exit code is 12 if the command cannot tell whether a backup started.`
     const storages = await this.use(BackupStorages)
     const choice = await storages.choose(guest, request)
     if (choice.isErr()) return err(choice.error)
-    for (const warning of choice.value.warnings) await this.warning(warning)
-    this.note(choice.value.note)
+
+    const {note, warnings} = choice.value
+    for (const warning of warnings) {
+      if (this.isFirstMention(warning)) await this.warning(warning)
+    }
+
+    if (this.isFirstMention(note)) this.note(note)
     return ok(choice.value.request)
+  }
+
+  private isFirstMention(text: string): boolean {
+    const isFirst = !this.printed.has(text)
+    this.printed.add(text)
+    return isFirst
   }
 }
 

@@ -34,6 +34,12 @@ export function addressOf(host: RemoteHost | undefined): string {
   return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
 }
 
+/** Returns the options of `ssh` for a host's key and port. */
+export function sshOptions({identityFile, port}: RemoteHost): string[] {
+  const identity = identityFile === undefined ? [] : ['-i', identityFile]
+  return port === undefined ? identity : [...identity, '-p', String(port)]
+}
+
 export interface Program {
   readonly command: string
   readonly args: readonly string[]
@@ -413,20 +419,14 @@ export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@";
  * host.
  * @param limitMs time limit for the program
  */
-function sshArguments(
-  {destination, identityFile, port}: RemoteHost,
-  words: readonly string[],
-  limitMs: number | undefined,
-): string[] {
+function sshArguments(host: RemoteHost, words: readonly string[], limitMs: number | undefined): string[] {
   const limited = limitMs === undefined ? [] : ['sh', '-c', LIMITED, String(Math.ceil(limitMs / 1000))]
   const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15']
-  const identity = identityFile === undefined ? [] : ['-i', identityFile]
   return [
     ...options,
-    ...identity,
-    ...(port === undefined ? [] : ['-p', String(port)]),
+    ...sshOptions(host),
     '--',
-    destination,
+    host.destination,
     `echo ${shellWord(MARK)}; ${shellLine([...limited, ...words])}`,
   ]
 }
@@ -470,7 +470,7 @@ export function failureOfProgram(
   const last = trimmedLines(stderr).slice(-3).join('; ')
   if (host !== undefined && code === SSH_FAILED) {
     return failure('unreachable', `cannot connect to ${host.destination}: ${last}`, {
-      hint: prose`This command must work without a password: ${runOn('this-computer')`ssh ${host.destination} true`}`,
+      hint: prose`This command must work without a password: ${runOn('this-computer')`ssh ${sshOptions(host)} ${host.destination} true`}`,
     })
   }
 

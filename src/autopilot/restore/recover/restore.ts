@@ -10,6 +10,7 @@ import type {RestoreTarget} from '../../core/drivers/restorer.js'
 import {isNewer, shortBackupId} from '../../backup/catalog/selection.js'
 import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
 import {isWithin} from '../../core/programs/paths.js'
+import {sshOptions} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
 import {findBackups, otherBackupNotes, restoreCommand, unattendedChoice} from './backups.js'
@@ -268,7 +269,7 @@ function targetOf({autopilot, plan, planned, run}: ServiceWork): RestoreTarget {
 function systemNote(service: ServiceSettings, folder: string): Note {
   const {host, name} = service
   const saved = path.join(folder, 'etc/fstab')
-  const ssh = host === undefined ? [] : ['ssh', host.destination]
+  const ssh = host === undefined ? [] : ['ssh', ...sshOptions(host), host.destination]
   return {
     subject: name,
     message: `the saved system files are in ${folder}, and were not applied`,

@@ -74,6 +74,33 @@ export function failedStorage({exitStatus = ''}: TaskSummary): string | undefine
   return /^could not (?:activate storage|get storage information for) '([^']+)'/.exec(exitStatus)?.[1]
 }
 
+/** True if a task may be a job's attempt to catch up, which failed on the storage. A manual backup can look the same. */
+export function mayBeFailedCatchUp(job: BackupJob, task: TaskSummary, timeZone: string): boolean {
+  const storage = failedStorage(task)
+  if (storage === undefined || !job.enabled || job.repeatMissed !== true) return false
+
+  return (job.storage ?? storage) === storage && mayIncludeGuest(job, task) && !wasDue(job, task, timeZone)
+}
+
+/**
+ * Leaves out the failures that cannot be attempts to catch up, because the job was not due since its previous task.
+ * @param tasks the tasks that match the job on one node, newest first
+ */
+export function withoutManualFailures(job: BackupJob, tasks: readonly BackupTask[], timeZone: string): BackupTask[] {
+  return tasks.filter((task, index) => {
+    const previous = tasks[index + 1]
+    if (previous === undefined || !mayBeFailedCatchUp(job, task, timeZone)) return true
+
+    const dueMs = nextDue(job, Date.parse(previous.startedAt), timeZone)
+    return dueMs !== undefined && dueMs <= Date.parse(task.startedAt)
+  })
+}
+
+/** A task has an ID only if it backs up a single guest. */
+function mayIncludeGuest({vmids}: BackupJob, {id}: TaskSummary): boolean {
+  return !id || vmids === undefined || vmids.includes(Number(id))
+}
+
 /**
  * Finds the job of each task, and returns the tasks by job ID. Neither a task nor its log names the job, so the start
  * time and the logged command line decide (docs/proxmox/backups.md, "Backup jobs"). The closest pairs are matched
@@ -109,9 +136,9 @@ function distanceOf(job: BackupJob, task: BackupTask, timeZone: string): number 
   const options = task.log?.options
   if (options === undefined) {
     const storage = failedStorage(task)
-    if (!isOnTime) return Infinity
+    if (!isOnTime) return mayBeFailedCatchUp(job, task, timeZone) ? DOUBT.otherTime + DOUBT.noCommandLine : Infinity
     if (storage !== undefined) return (job.storage ?? storage) === storage ? DOUBT.otherGuests : Infinity
-    return task.id && job.vmids?.includes(Number(task.id)) === false ? Infinity : DOUBT.noCommandLine
+    return mayIncludeGuest(job, task) ? DOUBT.noCommandLine : Infinity
   }
 
   if (options.get('quiet') !== '1' || options.get('storage') !== job.storage) return Infinity
@@ -122,13 +149,22 @@ function distanceOf(job: BackupJob, task: BackupTask, timeZone: string): number 
   return isOnTime ? details : DOUBT.otherTime + details
 }
 
+/** A job's task on one node. */
+export interface JobTask extends TaskSummary {
+  /** When the job was next due after this task started, in ms since 1970. */
+  readonly nextDueMs?: number | undefined
+}
+
 /**
  * Combines a job's tasks into its last run. Undefined if there is no task.
  * @param tasks the job's newest task on each node
  */
-export function lastRun(tasks: readonly TaskSummary[]): JobRun | undefined {
+export function lastRun(tasks: readonly JobTask[]): JobRun | undefined {
   const newestMs = Math.max(...tasks.map(({startedAt}) => Date.parse(startedAt)))
-  const together = tasks.filter(({startedAt}) => newestMs - Date.parse(startedAt) < LATEST_START_MS)
+  // A node that catches up starts its part of the same run hours after the others.
+  const together = tasks.filter(
+    ({nextDueMs = 0, startedAt}) => newestMs < nextDueMs || newestMs - Date.parse(startedAt) < LATEST_START_MS,
+  )
   const [startedAt] = together.map((task) => task.startedAt).sort()
   const state = WORST_FIRST.find((candidate) => together.some((task) => task.state === candidate))
   if (startedAt === undefined || state === undefined) return undefined
@@ -141,6 +177,6 @@ export interface NodeHistory {
   readonly timeZone: string
   /** Tasks of all types, newest first. A node keeps between about 500 and 1,000. */
   readonly tasks: readonly TaskSummary[]
-  /** By job ID, newest first: the tasks that are running, and the last one that has ended. */
+  /** By job ID, newest first: the tasks that are running, and at least the last one that has ended. */
   readonly runs: ReadonlyMap<string, readonly BackupTask[]>
 }

@@ -3,7 +3,15 @@ import {readBackupLog} from '../../domain/backup/log.js'
 import type {Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {BackupJob} from '../../domain/job/job.js'
-import {failedStorage, matchTasks, wasDue, type BackupTask, type NodeHistory} from '../../domain/job/last-run.js'
+import {
+  failedStorage,
+  matchTasks,
+  mayBeFailedCatchUp,
+  wasDue,
+  withoutManualFailures,
+  type BackupTask,
+  type NodeHistory,
+} from '../../domain/job/last-run.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
@@ -43,12 +51,16 @@ export class JobHistoryService extends Service {
     const byMinute = groupBy(backups, ({startedAt}) => Math.floor(Date.parse(startedAt) / 60_000))
     const searches = jobs.map((job) => ({job, found: [] as BackupTask[], misses: 0}))
     for (const [index, together] of [...byMinute.values()].entries()) {
+      // Only the run before it tells a failed attempt to catch up from a manual backup.
       const open = searches.filter(
-        ({found, misses}) => misses < MAX_MISSES && found.every(({state}) => state === 'running'),
+        ({found, job, misses}) =>
+          misses < MAX_MISSES &&
+          found.every((task) => task.state === 'running' || mayBeFailedCatchUp(job, task, timeZone)),
       )
       if (open.length === 0) break
       const due = open.filter(({job}) => together.some((task) => wasDue(job, task, timeZone)))
-      if (due.length === 0 && index >= LATE_STARTS) continue
+      const hasLateFailure = open.some(({job}) => together.some((task) => mayBeFailedCatchUp(job, task, timeZone)))
+      if (due.length === 0 && !hasLateFailure && index >= LATE_STARTS) continue
 
       const matched = matchTasks(jobs, await Promise.all(together.map((task) => this.withLog(task))), timeZone)
       for (const search of open) {
@@ -58,7 +70,7 @@ export class JobHistoryService extends Service {
       }
     }
 
-    return new Map(searches.map(({found, job}) => [job.id, found]))
+    return new Map(searches.map(({found, job}) => [job.id, withoutManualFailures(job, found, timeZone)]))
   }
 
   /** Adds the parsed log to a backup task. Never fails: `log` is absent if it cannot be read. */

@@ -2,7 +2,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {jobsOnNode} from '../../domain/job/job.js'
-import {lastRun, type BackupTask, type JobRun} from '../../domain/job/last-run.js'
+import {lastRun, nextDue, type JobRun, type JobTask, type NodeHistory} from '../../domain/job/last-run.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {Service} from '../service.js'
 import {JobHistoryService} from './history.js'
@@ -24,16 +24,16 @@ export class JobLastRunService extends Service {
       .list()
       .andThen((jobs) => {
         if (jobs.length === 0) return okAsync([])
-        return this.runsByNode().map((nodes) =>
+        return this.histories().map((nodes) =>
           jobs.map((job) => ({
             ...job,
-            ...defined({lastRun: lastRun(nodes.flatMap((runs) => runs.get(job.id)?.[0] ?? []))}),
+            ...defined({lastRun: lastRun(newestTasks(job, nodes))}),
           })),
         )
       })
   }
 
-  private runsByNode(): ResultAsync<ReadonlyMap<string, readonly BackupTask[]>[], Failure> {
+  private histories(): ResultAsync<NodeHistory[], Failure> {
     return this.pve
       .repository(JobRepository)
       .list()
@@ -43,8 +43,18 @@ export class JobLastRunService extends Service {
           const histories = await Promise.all(
             online.map(({node}) => this.history.read(node, jobsOnNode(jobs, node, guests))),
           )
-          return histories.flatMap((history) => (history.isOk() ? [history.value.runs] : []))
+          return histories.filter((history) => history.isOk()).map(({value}) => value)
         }),
       )
   }
+}
+
+function newestTasks(job: JobView, nodes: readonly NodeHistory[]): JobTask[] {
+  const tasks: JobTask[] = []
+  for (const {runs, timeZone} of nodes) {
+    const task = runs.get(job.id)?.[0]
+    if (task !== undefined) tasks.push({...task, nextDueMs: nextDue(job, Date.parse(task.startedAt), timeZone)})
+  }
+
+  return tasks
 }

@@ -5,7 +5,7 @@ import {proxmoxApi} from 'proxmox-api'
 import {runFaults} from '../../../../src/domain/audit/runs.js'
 import {readBackupLog} from '../../../../src/domain/backup/log.js'
 import type {BackupJob} from '../../../../src/domain/job/job.js'
-import {lastRun, matchTasks, type NodeHistory} from '../../../../src/domain/job/last-run.js'
+import {lastRun, matchTasks, withoutManualFailures, type NodeHistory} from '../../../../src/domain/job/last-run.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
@@ -91,6 +91,23 @@ describe('the runs of backup jobs on a real node', () => {
     expect(matchTasks([job], [runOf('offline')], 'UTC').size).to.equal(0)
   })
 
+  it('matches a late storage failure only to a job that catches up on that storage', () => {
+    const job = {...jobNamed('offline'), schedule: '01:00', repeatMissed: true}
+    const matches = (changes: Partial<BackupJob>) => matchTasks([{...job, ...changes}], [runOf('offline')], 'UTC').size
+    expect(matches({})).to.equal(1)
+    expect(matches({repeatMissed: false})).to.equal(0)
+    expect(matches({storage: 'other'})).to.equal(0)
+  })
+
+  it('takes a late storage failure for a manual backup if the job had missed no run', () => {
+    const job = {...jobNamed('offline'), schedule: '01:00', repeatMissed: true}
+    const failed = {...runOf('offline'), startedAt: '2026-01-31T06:00:00Z'}
+    const newestAfter = (startedAt: string) =>
+      withoutManualFailures(job, [failed, {...runOf('ok'), startedAt}], 'UTC')[0]
+    expect(newestAfter('2026-01-30T01:00:00Z')).to.include({state: 'failed'})
+    expect(newestAfter('2026-01-31T01:00:00Z')).to.include({state: 'ok'})
+  })
+
   it('recognizes a run after a change of the guests or the schedule, but not of both', () => {
     const job = jobNamed('ok')
     const options = {...job.options, vmid: '101'}
@@ -106,5 +123,11 @@ describe('the last run of a job', () => {
     const tasks = [task(10, {upid: 'a'}), task(9.99, {upid: 'b', state: 'warnings'}), task(34, {state: 'failed'})]
     expect(lastRun(tasks)).to.deep.equal({startedAt: hoursAgo(10), state: 'warnings', upids: ['a', 'b']})
     expect(lastRun([])).to.equal(undefined)
+  })
+
+  it('keeps the failure of one node when another catches up on the same run', () => {
+    const failed = {...task(30, {state: 'failed'}), nextDueMs: Date.parse(hoursAgo(6))}
+    expect(lastRun([failed, task(25)])).to.include({state: 'failed'})
+    expect(lastRun([failed, task(6)])).to.include({state: 'ok'})
   })
 })

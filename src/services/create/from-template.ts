@@ -404,7 +404,7 @@ function checkStorage({layers}: GuestCreateRequest, linked: boolean): Result<voi
     'usage',
     'a linked clone stays on the storage of its template: --storage cannot be combined with --linked',
     {
-      hint: 'Omit one of the two flags',
+      hint: 'Omit one of them',
       details: {field: 'storage', value: storage},
     },
   )

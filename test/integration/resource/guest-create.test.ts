@@ -222,6 +222,23 @@ describe('the lifecycle of guests in resource files', () => {
     })
   })
 
+  it('a refused creation names keys of the file, not flags of the create commands', async () => {
+    const mistakes = [
+      [{...WEB, linked: true, storage: 'nas'}, /storage\W+cannot be combined with\W+linked/],
+      [{...WEB, diskSize: '1GiB'}, /diskSize/],
+      [{...WEB, secureBoot: true}, /secureBoot/],
+      [{...WEB, iso: 'local:iso/debian.iso'}, /iso/],
+      [{...WEB, name: 'db', vmid: 150}, /Choose another name/],
+      [{kind: 'lxc', name: 'files', template: 'debian-12', oci: 'nginx'}, /oci/],
+    ] as const
+    for (const [document, expected] of mistakes) {
+      describeAs(document)
+      expect(await refusal())
+        .to.match(expected)
+        .and.not.to.match(/--[a-z]/)
+    }
+  })
+
   describe('creation without a source', () => {
     it('creation without a source is refused without --empty-disks, and suggests the restore command', async () => {
       await run('backup', 'run', 'scratch', '--storage', 'nas')

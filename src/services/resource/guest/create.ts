@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
 import {failAsync, type Failure} from '../../../domain/failure.js'
 import type {Unfinished} from '../../../domain/guest-config/origin.js'
@@ -129,9 +129,9 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
       request,
       expected: expectedBy(kind, request),
       plan: () =>
-        planGuests(pve, kind, [{request}])
-          .andThen(([plan]) => (plan === undefined ? failAsync('unexpected', 'no guest was planned') : okAsync(plan)))
-          .orElse((cause) => errAsync(withoutFlags(cause))),
+        planGuests(pve, kind, [{request}]).andThen(([plan]) =>
+          plan === undefined ? failAsync('unexpected', 'no guest was planned') : okAsync(plan),
+        ),
     }
   }
 
@@ -145,10 +145,4 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
     const isClone = CONTAINERS.templateOf?.(request, resources) !== undefined
     return withContainerDevices(request, desired, isClone).map((all) => bind(CONTAINERS, all))
   })
-}
-
-/** Removes hints about flags that the create commands have but `apply` does not. */
-function withoutFlags(cause: Failure): Failure {
-  if (typeof cause.hint !== 'string') return cause
-  return {...cause, hint: cause.hint.replace(/,? or add --(?:allow-duplicate|replace)$/, '')}
 }

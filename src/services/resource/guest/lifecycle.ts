@@ -22,6 +22,7 @@ import {createBlank, withoutAdditions} from './blank.js'
 import {createFromSource, resumeFromSource} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {removeEmptyArchive} from './empty-archive.js'
+import {FileWording} from './file-wording.js'
 import {requireGuest} from './lookup.js'
 import {assessPower, restartGuest, setPower} from './power.js'
 import {readState} from './read.js'
@@ -29,9 +30,11 @@ import {configureGuest} from './update.js'
 
 /** Adds creation, deletion and the power state to a kind that reads and updates guests. */
 export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind {
+  const fields = {...kind.fields, ...creationFields(type)}
+  const wording = new FileWording(Object.keys(fields))
   return {
     ...kind,
-    fields: {...kind.fields, ...creationFields(type)},
+    fields,
     check: (document) => [...(kind.check?.(document) ?? []), ...creationMistakes(document)],
     expand: expandCount,
     read: (reader, id, desired) =>
@@ -42,8 +45,11 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
       present === undefined
         ? okAsync(undefined)
         : markOf(present.id, desired, context).map((mark) => mark && 'an earlier run has not finished its creation'),
-    assess: (change, context) => assess(kind, change, context),
-    write: (change, context) => write(kind, change, context),
+    assess: (change, context) =>
+      assess(kind, change, context)
+        .map((assessment) => wording.assessment(assessment))
+        .mapErr((cause) => wording.failure(cause)),
+    write: (change, context) => write(kind, change, context).mapErr((cause) => wording.failure(cause)),
     // A template must exist before its clones, and outlive its linked clones.
     rank: ({settings}) => (settings['template'] === '1' ? -1 : 0),
     restart: ({id}, context) => requireGuest(context.reader, id).andThen((guest) => restartGuest(guest, context)),

@@ -17,6 +17,7 @@ import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
 import {loginDigest} from '../../autopilot/cli/cluster-context.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
+import {recentEntries} from '../../autopilot/cli/log/reader.js'
 import type {Prose} from '../../domain/text/advice.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
@@ -98,6 +99,7 @@ export default class AutopilotServe extends CredentialCommand {
             environment: this.environment,
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
+          readLog: () => recentEntries(folder),
           onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),
           assets: dashboardAssets(this.config.root),
           access: {credentials, hosts: allowedHosts(flags, autopilot.settings), isReadOnly: flags['read-only']},

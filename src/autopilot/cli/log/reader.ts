@@ -1,18 +1,17 @@
 import fs from 'node:fs'
 import {Result} from 'neverthrow'
 
+import {printableLines} from '../../../cli/output/text-width.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {rotatedPaths} from './file.js'
+import type {LogEntry} from '../../server/daemon/log-entry.js'
+import {rotatedPaths, stateLogPath} from './file.js'
 
 const ENTRY = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) ([^]*)$/
 /** Open the log with `O_NONBLOCK`, so that reading does not hang if someone has replaced the file with a FIFO. */
 const FLAGS = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
 
-export interface LogEntry {
-  /** When the log entry was written, in ISO 8601. */
-  readonly time: string
-  readonly message: string
-}
+/** How many entries `autopilot logs` and the dashboard show by default. */
+export const DEFAULT_ENTRIES = 50
 
 /** Reads the daemon's log incrementally, across rotations. */
 export class LogReader {
@@ -54,6 +53,13 @@ export class LogReader {
       fs.closeSync(descriptor)
     }
   }
+}
+
+/** Returns the end of the daemon's log without control characters, oldest first. Fails like `LogReader.next`. */
+export function recentEntries(stateFolder: string): Result<LogEntry[], Failure> {
+  return new LogReader(stateLogPath(stateFolder))
+    .next()
+    .map((all) => all.slice(-DEFAULT_ENTRIES).map(({message, time}) => ({time, message: printableLines(message)})))
 }
 
 /** True if a log entry contains the name of a service as a separate word, so `db` does not match `db-test`. */

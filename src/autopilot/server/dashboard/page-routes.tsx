@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import type {Hono} from 'hono'
+import {ok} from 'neverthrow'
 
 import type {Autopilot} from '../../core/autopilot.js'
 import {testReport} from '../../restore/restore-tests/report.js'
@@ -18,6 +19,7 @@ import {hasFiles} from './files.js'
 import {AlertsPage} from './pages/alerts.js'
 import {BackupsPage} from './pages/backups.js'
 import {ConfigurationPage} from './pages/configuration.js'
+import {LogPage} from './pages/log.js'
 import {OverviewPage} from './pages/overview.js'
 import {RunPage, RunsPage} from './pages/runs.js'
 import {ServicePage} from './pages/service.js'
@@ -134,6 +136,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     const findings = openFindings(serviceViews(autopilot, facts.services(), await cluster.latest()))
     const channels = autopilot.settings.channels.map(({name}) => name)
     return show(c, <AlertsPage {...alertsOf(autopilot, findings)} channels={channels} clock={clock()} />)
+  })
+  app.get('/log', (c) => {
+    const entries = site.readLog?.() ?? ok([])
+    return entries.isOk() ? show(c, <LogPage entries={entries.value} clock={clock()} />) : showError(c, entries.error)
   })
   app.get('/configuration', (c) => {
     const {settings} = autopilot

@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {LogEntry} from '../daemon/log-entry.js'
 import type {Credentials} from './access/scopes.js'
 import type {Prose} from '../../../domain/text/advice.js'
 
@@ -14,7 +15,9 @@ export interface Site {
   readonly actions: Readonly<Record<string, Action>>
   /** Reloads the config file if it has changed. Absent if the dashboard runs with fixed settings. */
   readonly reloadSettings?: () => Promise<void>
-  /** Receives internal errors. The dashboard never shows their details to users. */
+  /** Returns the end of the daemon's log, oldest first. Absent if there is no log. */
+  readonly readLog?: () => Result<readonly LogEntry[], Failure>
+  /** Receives internal errors. Error pages never show their details. */
   readonly onError: (error: Error) => void
   /** Script and style sheet for the browser. */
   readonly assets: Readonly<Record<'script' | 'style', string>>

@@ -152,6 +152,7 @@ describe('dashboard', () => {
         return services.includes('gone') ? err(failure('not-found', 'service "gone" not found')) : ok('20260131-1')
       },
       actions: {},
+      readLog: () => ok([{time: '2026-01-31T11:00:00.000Z', message: HOSTILE}]),
       onError: (error) => errors.push(error),
       assets: {script: 'let script', style: 'body{}'},
       access: {credentials, hosts: ['127.0.0.1', 'localhost', 'lab.lan']},
@@ -238,7 +239,7 @@ describe('dashboard', () => {
     const routes = guardedRoutes()
     expect(routes.map(({method, path}) => `${method} ${path}`)).to.have.members(Object.keys(ROUTE_SCOPES))
     for (const {example, method, path} of routes) {
-      const isAction = method !== 'GET' || /\/(?:do|download|files|report|screenshot|versions)\b/.test(path)
+      const isAction = method !== 'GET' || /\/(?:do|download|files|log|report|screenshot|versions)\b/.test(path)
       const allowed = path === '/metrics' ? SCOPES : isAction ? ['act'] : ['view', 'act']
       for (const scope of SCOPES) {
         for (const verb of method === 'GET' ? ['GET', 'HEAD'] : [method]) {
@@ -351,6 +352,7 @@ describe('dashboard', () => {
       '/runs/20260131-1',
       '/backups',
       '/storage',
+      '/log',
       '/configuration',
       `/${name}`,
     ]) {

@@ -70,6 +70,9 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   // The screen of a restored guest can show the contents of its backup.
   'GET /backups/report': 'act',
   'GET /services/:name/screenshot': 'act',
+
+  // The log has the details of internal errors.
+  'GET /log': 'act',
 })
 
 export function hasScope({scope}: Pick<Token, 'scope'>, required: Scope): boolean {

@@ -31,6 +31,9 @@ export function RunsPage({clock, next, runs}: RunsProps) {
         {runs.length === 0 && 'No runs yet. '}
         <NextJobs jobs={next} clock={clock} />
       </p>
+      <p>
+        <a href="/log">Daemon log</a>
+      </p>
       {runs.length > 0 && (
         <table>
           <thead>

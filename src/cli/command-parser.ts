@@ -34,8 +34,8 @@ export type Values = Record<string, unknown>
 export type CommonFlags = GlobalFlags &
   Partial<Interfaces.InferredFlags<typeof ifExistsFlag & typeof keepExistingFlag & typeof listFlags>>
 
-/** What a command that only reads returns: rows, the fields of one thing, or a single value such as an address. */
-export type QueryKind = 'details' | 'list' | 'value'
+/** What a command that only reads returns: rows, or the fields of one thing. */
+export type QueryKind = 'details' | 'list'
 
 /** The members of `BaseCommand` that this file uses. Importing the class would create a cycle. */
 interface Host extends Pick<Command, 'argv' | 'config'> {

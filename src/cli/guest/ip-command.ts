@@ -1,52 +1,76 @@
-import {Args, Flags} from '@oclif/core'
+import {Flags} from '@oclif/core'
+import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {guestRef} from '../../domain/guest.js'
+import {guestRef, type Guest} from '../../domain/guest.js'
+import type {GuestAddress} from '../../domain/guest/address.js'
 import type {IpFamily} from '../../domain/text/ip-address.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
-import {BaseCommand} from '../base-command.js'
-import {GuestService} from '../../services/lookup/guests.js'
-import {AddressService} from '../../services/guest/addresses.js'
+import {GuestRowsCommand} from './rows-command.js'
+import {selectorFlags} from '../flags.js'
+import type {Column} from '../output/columns.js'
+import {AddressService, type AddressRequest} from '../../services/guest/addresses.js'
 
-/** Prints the IP address of a guest, for use with ssh or curl in scripts. */
-export abstract class GuestIpCommand extends BaseCommand {
-  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
+/** Prints the IP address of a guest, for use with ssh or curl in scripts, or a table for several guests. */
+export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress> {
   static override flags = {
+    ...selectorFlags,
     ...addressFilterFlags,
     family: Flags.option({options: ['4', '6'] as const})({
       description: 'Print only IPv4 or only IPv6 addresses. By default, IPv4 is preferred.',
       helpGroup: 'ADDRESS',
     }),
-    all: Flags.boolean({description: 'Print all matching IP addresses of the guest, one per line.'}),
+    all: Flags.boolean({
+      description:
+        'With names or -l, print all matching IP addresses of each guest. Otherwise, select all running guests.',
+    }),
     'link-local': Flags.boolean({
       description: 'Include link-local addresses (fe80::/10 and 169.254.0.0/16).',
       helpGroup: 'ADDRESS',
     }),
   }
 
-  protected override readonly queryKind = 'value'
+  protected override readonly skipsStopped = true
+  protected readonly noun = 'addresses'
+  protected readonly columns: readonly Column<GuestAddress>[] = [
+    {key: 'address', whole: true},
+    {key: 'interface'},
+    {key: 'source'},
+    {key: 'family', default: false},
+    {key: 'prefixLength', default: false},
+    {key: 'mac', default: false},
+    {key: 'net', default: false},
+  ]
+
+  private request: AddressRequest = {}
+  private wantsAllAddresses = false
 
   override async run(): Promise<object> {
-    const {args, flags} = await this.parse(GuestIpCommand)
-    const request = {
+    const {argv, flags} = await this.parse(GuestIpCommand)
+    this.request = {
       ...requestFrom(flags),
       ...(flags.family !== undefined && {family: Number(flags.family) as IpFamily}),
       ...(flags['link-local'] && {linkLocal: true}),
     }
-    const guests = await this.use(GuestService)
-    const addresses = await this.use(AddressService)
-    const guest = await this.unwrap(guests.find(this.guestType, args.name))
-    if (!flags.all) {
-      const {address, insteadOf} = await this.unwrap(addresses.first(guest, request))
-      this.explain(insteadOf)
-      return this.present({...guestRef(guest), ...address}, {text: address.address})
-    }
+    this.wantsAllAddresses = flags.all && (argv.length > 0 || flags.selector !== undefined)
+    return this.presentGuests(argv as string[], {...flags, all: flags.all && !this.wantsAllAddresses})
+  }
 
-    const found = await this.unwrap(addresses.find(guest, request))
-    this.explain(found.insteadOf)
-    return this.present(
-      found.addresses.map((address) => ({...guestRef(guest), ...address})),
-      {text: found.addresses.map(({address}) => address).join('\n'), empty: 'no address matches'},
-    )
+  protected async rowsOf(guest: Guest): Promise<Result<readonly GuestAddress[], Failure>> {
+    const service = await this.use(AddressService)
+    const found = this.wantsAllAddresses
+      ? service.find(guest, this.request)
+      : service.first(guest, this.request).map(({address, insteadOf}) => ({addresses: [address], insteadOf}))
+    return found.map(({addresses, insteadOf}) => {
+      this.explain(insteadOf)
+      return addresses
+    })
+  }
+
+  protected override async presentGuest(guest: Guest): Promise<object> {
+    const addresses = await this.unwrap(this.rowsOf(guest))
+    const rows = addresses.map((address) => ({...guestRef(guest), ...address}))
+    const text = addresses.map(({address}) => address).join('\n')
+    return this.present(this.wantsAllAddresses ? rows : rows[0]!, {text, empty: 'no address matches'})
   }
 
   /** Explains where the address comes from, if the guest itself did not report it. */

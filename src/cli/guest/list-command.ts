@@ -1,4 +1,5 @@
 import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
+import type {CommonFlags} from '../command-parser.js'
 import {allContextsFlag, ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asShortShare, asUptime} from '../output/human.js'
@@ -23,7 +24,14 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
     return `${guestNoun(this.guestType)}s`
   }
 
-  protected async fetch(flags: FlagValues<typeof listFlags>) {
+  protected async fetch(flags: FlagValues<typeof listFlags> & Pick<CommonFlags, 'columns' | 'sort'>) {
+    const addressColumn = [...(flags.columns ?? []), flags.sort ?? ''].find((name) => /^(?:ip|addr)/i.test(name))
+    if (addressColumn !== undefined && !flags.ips) {
+      this.fail('usage', `the column "${addressColumn}" needs --ips`, {
+        hint: 'Add --ips, which asks each guest for its addresses, and shows them in the column "ip"',
+      })
+    }
+
     const found = await this.use(GuestService)
     const listed = await found
       .listAmong(this.guestType, flags.selector, {allowsEmptyPattern: true})

@@ -22,13 +22,15 @@ interface Owner {
   readonly guest?: string
 }
 
+type Selection = Partial<FlagValues<typeof selectorFlags>>
+
 const ownerColumns: readonly Column<object>[] = [
   {key: 'vmid', header: 'VMID', align: 'right', whole: true},
   {key: 'guest', whole: true},
 ]
 
 /** Base of commands that list the parts of one or more guests in one table. A failed guest does not hide the others. */
-export abstract class GuestRowsCommand<Row extends object> extends BaseCommand<Row[]> {
+export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
   static override strict = false
   static override baseFlags = {...globalFlags, ...listFlags}
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
@@ -48,27 +50,41 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand<R
 
   protected abstract rowsOf(guest: Guest): Promise<Result<readonly Row[], Failure>>
 
-  override async run(): Promise<Row[]> {
-    const {argv, flags} = await this.parse()
-    const names = argv as string[]
+  override async run(): Promise<object> {
+    const {argv, flags} = await this.parse(undefined, this.withJsonField())
+    return this.presentGuests(argv as string[], flags)
+  }
+
+  protected async presentGuests(names: readonly string[], flags: Selection): Promise<object> {
     const finder = await this.use(GuestService)
-    const empty = `no ${this.noun} found`
     if (names.length === 1 && !isSelection(flags)) {
-      const guest = await this.unwrap(finder.find(this.guestType, names[0]!))
-      const rows = await this.unwrap(this.rowsOf(guest))
-      return this.present<Row[], Row>([...rows], {columns: this.columns, empty})
+      return this.presentGuest(await this.unwrap(finder.find(this.guestType, names[0]!)))
     }
 
-    const {all = false, selector: selectors = []} = flags as Partial<FlagValues<typeof selectorFlags>>
+    const {all = false, selector: selectors = []} = flags
     const selected = await this.unwrap(finder.select(this.guestType, {names, selectors, all, allowEmpty: true}))
     const skipped = this.skipsStopped && isSelection(flags) ? selected.filter(({status}) => status === 'stopped') : []
     if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(nameOf).join(', ')}`)
     const rows = await this.rowsOfSeveral(selected.filter((guest) => !skipped.includes(guest)))
-    return this.present<Row[], Row>(rows, {columns: [...ownerColumns, ...this.columns], empty})
+    return this.present<Row[], Row>(rows, {columns: [...ownerColumns, ...this.columns], empty: `no ${this.noun} found`})
+  }
+
+  /** Prints the result for a single named guest. */
+  protected async presentGuest(guest: Guest): Promise<object> {
+    const rows = await this.unwrap(this.rowsOf(guest))
+    return this.present<Row[], Row>([...rows], {columns: this.columns, empty: `no ${this.noun} found`})
   }
 
   protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
     return argv.length > 0 || isSelection(flags) ? [] : [{key: 'name', ask: `Which ${guestNoun(this.guestType)}?`}]
+  }
+
+  /** In `db --json user`, the parser would take the field for a second guest. */
+  private withJsonField(): string[] {
+    const index = this.argv.indexOf('--json')
+    const word = this.argv[index + 1] ?? ''
+    const fields = ['vmid', 'name', 'node', ...this.columns.map(({key}) => key)]
+    return index > 0 && fields.includes(word) ? this.argv.toSpliced(index, 2, `--json=${word}`) : this.argv
   }
 
   private async rowsOfSeveral(guests: readonly Guest[]): Promise<(Owner & Row)[]> {

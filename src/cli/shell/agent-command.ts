@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-import type {AgentReplies, AgentQuery} from '../../domain/shell/agent-answers.js'
 import type {Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {AgentService} from '../../services/shell/agent.js'
@@ -21,19 +20,6 @@ export abstract class VmAgentCommand<R extends object = object> extends BaseComm
 
   protected about({vmid, name, node}: Guest): {readonly vmid: number; readonly name?: string; readonly node: string} {
     return {vmid, ...(name !== undefined && {name}), node}
-  }
-}
-
-/** Sends a query to the agent, and prints the reply. */
-export abstract class VmAgentQueryCommand<Question extends AgentQuery> extends VmAgentCommand {
-  static override args = VmAgentCommand.args
-
-  protected abstract readonly question: Question
-
-  protected abstract show(answer: AgentReplies[Question], vm: Guest): object
-
-  protected async notify(agent: AgentService, vm: Guest): Promise<object> {
-    return this.show(await this.unwrap(agent.query(vm, this.question)), vm)
   }
 }
 

@@ -9,6 +9,7 @@ The command prefers the first network interface, and IPv4 over IPv6. It ignores 
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --net 1 --family 6',
     '<%= config.bin %> <%= command.id %> web --cidr 192.0.2.0/24 --json',
+    '<%= config.bin %> <%= command.id %> -l tag=prod',
     'curl "http://$(<%= config.bin %> <%= command.id %> web)/"',
   ]
 }

@@ -1,21 +1,23 @@
-import {VmAgentQueryCommand} from '../../../../cli/shell/agent-command.js'
-import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
+import {VmAgentQueryCommand} from '../../../../cli/guest/agent-query-command.js'
 import type {Guest} from '../../../../domain/guest.js'
+import type {AgentService} from '../../../../services/shell/agent.js'
 
-export default class VmAgentTime extends VmAgentQueryCommand<'get-time'> {
+export default class VmAgentTime extends VmAgentQueryCommand<{time: string; aheadSeconds: number}> {
   static override summary = "Show a VM's clock and its offset from this machine's clock."
   static override description =
     "The reported offset of the VM's clock is approximate, because it includes the latency of the API request."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --jq .aheadSeconds',
+    '<%= config.bin %> <%= command.id %> --all',
   ]
 
-  protected readonly question = 'get-time'
+  protected readonly columns = [{key: 'time'}, {key: 'aheadSeconds'}]
 
-  protected show({timeMs}: AgentReplies['get-time'], vm: Guest): object {
-    const time = new Date(timeMs).toISOString()
-    const aheadSeconds = Math.round((timeMs - this.runtime.now()) / 100) / 10
-    return this.present({...this.about(vm), time, aheadSeconds})
+  protected query(agent: AgentService, vm: Guest) {
+    return agent.query(vm, 'get-time').map(({timeMs}) => ({
+      time: new Date(timeMs).toISOString(),
+      aheadSeconds: Math.round((timeMs - this.runtime.now()) / 100) / 10,
+    }))
   }
 }

@@ -1,18 +1,17 @@
-import {listFlags} from '../../../../cli/flags.js'
-import {VmAgentQueryCommand} from '../../../../cli/shell/agent-command.js'
+import {GuestRowsCommand} from '../../../../cli/guest/rows-command.js'
+import type {Guest} from '../../../../domain/guest.js'
 import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
+import {AgentService} from '../../../../services/shell/agent.js'
 
-export default class VmAgentUsers extends VmAgentQueryCommand<'get-users'> {
+export default class VmAgentUsers extends GuestRowsCommand<AgentReplies['get-users'][number]> {
   static override summary = 'List the users logged in to a VM.'
-  static override examples = ['<%= config.bin %> <%= command.id %> web']
-  static override flags = listFlags
+  static override examples = ['<%= config.bin %> <%= command.id %> web', '<%= config.bin %> <%= command.id %> --all']
 
-  protected readonly question = 'get-users'
+  protected override readonly skipsStopped = true
+  protected readonly noun = 'logged-in users'
+  protected readonly columns = [{key: 'user'}, {key: 'loginTime', header: 'SINCE'}, {key: 'domain', default: false}]
 
-  protected show(rows: AgentReplies['get-users']): object {
-    return this.present([...rows], {
-      columns: [{key: 'user'}, {key: 'loginTime', header: 'SINCE'}, {key: 'domain', default: false}],
-      empty: 'no users logged in',
-    })
+  protected async rowsOf(vm: Guest) {
+    return (await this.use(AgentService)).query(vm, 'get-users')
   }
 }

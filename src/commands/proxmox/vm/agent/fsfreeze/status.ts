@@ -1,18 +1,22 @@
-import {VmAgentCommand} from '../../../../../cli/shell/agent-command.js'
+import {VmAgentQueryCommand} from '../../../../../cli/guest/agent-query-command.js'
 import type {Guest} from '../../../../../domain/guest.js'
 import type {AgentService} from '../../../../../services/shell/agent.js'
 
-export default class VmAgentFsfreezeStatus extends VmAgentCommand {
+export default class VmAgentFsfreezeStatus extends VmAgentQueryCommand<{frozen: boolean}> {
   static override summary = "Show whether a VM's file systems are frozen."
   static override examples = [
     '<%= config.bin %> <%= command.id %> db',
     '<%= config.bin %> <%= command.id %> db --jq .frozen',
+    '<%= config.bin %> <%= command.id %> --all',
   ]
 
-  protected override readonly queryKind = 'details'
+  protected readonly columns = [{key: 'frozen'}]
 
-  protected async notify(agent: AgentService, vm: Guest): Promise<object> {
-    const frozen = await this.unwrap(agent.isFrozen(vm))
-    return this.present({...this.about(vm), frozen}, {text: frozen ? 'frozen' : 'thawed'})
+  protected query(agent: AgentService, vm: Guest) {
+    return agent.isFrozen(vm).map((frozen) => ({frozen}))
+  }
+
+  protected override text({frozen}: {frozen: boolean}): string {
+    return frozen ? 'frozen' : 'thawed'
   }
 }

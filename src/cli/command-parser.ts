@@ -7,7 +7,7 @@ import type {Typed} from './ask-missing.js'
 import {CommandError} from './command-error.js'
 import {hintsFor} from './connect.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
-import type {ifExistsFlag, keepExistingFlag, listFlags} from './flags.js'
+import type {dryRunFlag, ifExistsFlag, keepExistingFlag, listFlags, nativeFlag} from './flags.js'
 import type {GlobalFlags} from './global-flags.js'
 import {typedContext} from './leading-context.js'
 import {withoutOpenChoices} from './open-choices.js'
@@ -32,7 +32,11 @@ export type Values = Record<string, unknown>
 
 /** The flags that `BaseCommand` reads. Only some commands declare those that are not global. */
 export type CommonFlags = GlobalFlags &
-  Partial<Interfaces.InferredFlags<typeof ifExistsFlag & typeof keepExistingFlag & typeof listFlags>>
+  Partial<
+    Interfaces.InferredFlags<
+      typeof dryRunFlag & typeof ifExistsFlag & typeof keepExistingFlag & typeof listFlags & typeof nativeFlag
+    >
+  >
 
 /** What a command that only reads returns: rows, or the fields of one thing. */
 export type QueryKind = 'details' | 'list'

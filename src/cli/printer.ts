@@ -27,6 +27,7 @@ interface Host {
   readonly signal: AbortSignal
   unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
   note(text: Prose): void
+  remark(text: Prose): void
   printError(failed: Failure, withDocument?: boolean): Promise<void>
 }
 
@@ -59,6 +60,9 @@ export class Printer {
     if (this.command.format === 'table' && this.view.empty !== undefined && Array.isArray(rows) && rows.length === 0) {
       this.command.note(this.view.empty)
     }
+
+    const {flags} = this.parser
+    if (flags?.['dry-run'] && !flags['print-native']) this.command.remark('dry run: nothing was changed')
   }
 
   outputOf(result: object): Output {

@@ -183,7 +183,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('prune', '--keep-last', '1')).exitCode).to.equal(2)
       for (const last of ['--dry-run', '--yes']) {
         const kept = await cluster.run(['proxmox', 'backup', 'prune', 'git', '--keep-last', '0', last])
-        expect(kept.stderr).to.equal('these rules keep every backup\n')
+        expect(kept.stderr).to.contain('these rules keep every backup\n')
       }
     })
 

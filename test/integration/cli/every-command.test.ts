@@ -1,8 +1,13 @@
+import {captureOutput} from '@oclif/test'
 import {expect} from 'chai'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
+import type {BaseCommand} from '../../../src/cli/base-command.js'
+import {dryRunFlag} from '../../../src/cli/flags.js'
+import {globalFlags} from '../../../src/cli/global-flags.js'
 import type {Column} from '../../../src/cli/output/columns.js'
+import {runtimeOf} from '../../../src/cli/process/runtime.js'
 import {allCommands, commandConfig, runCommand} from '../../helpers/cli/run-command.js'
 
 const FLAGS = fileURLToPath(new URL('../../fixtures/command-flags.txt', import.meta.url))
@@ -76,6 +81,30 @@ describe('every command', () => {
     const lines = await commandLines()
     if (process.env['RECORD']) fs.writeFileSync(FLAGS, lines)
     expect(lines).to.equal(fs.readFileSync(FLAGS, 'utf8'))
+  })
+
+  it('every command with --dry-run ends its text with the closing line, and prints none with JSON', async () => {
+    const config = await commandConfig()
+    Object.assign(runtimeOf(config), {onSignal: () => () => {}, setExitCode: () => {}})
+    const commands = config.commands.filter(({flags}) => 'dry-run' in flags)
+    expect(commands.map(({id}) => id)).to.include.members(['proxmox:vm:create', 'autopilot:restore'])
+
+    for (const command of commands) {
+      // Only the work is replaced, which needs arguments and a server. The command keeps its own life cycle.
+      class Preview extends ((await command.load()) as unknown as typeof BaseCommand) {
+        async run(): Promise<object> {
+          await this.parse({flags: dryRunFlag, baseFlags: globalFlags})
+          return this.present({}, {text: 'the plan'})
+        }
+      }
+
+      const run = (flag: string) => captureOutput(() => new Preview(['--dry-run', '--no-input', flag], config)._run())
+      expect(await run('--quiet'), command.id).to.include({
+        stdout: 'the plan\n',
+        stderr: 'dry run: nothing was changed\n',
+      })
+      expect(await run('--json'), command.id).to.include({stdout: '{}\n', stderr: ''})
+    }
   })
 
   it('every command has the global flags, a summary and an example', async () => {

@@ -168,7 +168,7 @@ describe('disks', () => {
       ['resize', 'web', 'scsi0', '+900GiB'],
     ]) {
       const silenced = await cluster.run(['proxmox', 'vm', 'disk', ...argv, '--overcommit', '--dry-run'])
-      expect([silenced.exitCode, silenced.stderr]).to.deep.equal([0, ''])
+      expect([silenced.exitCode, silenced.stderr]).to.deep.equal([0, 'dry run: nothing was changed\n'])
       const {exitCode, stderr} = await cluster.run(['proxmox', 'vm', 'disk', ...argv])
       expect(exitCode, stderr).to.equal(0)
       expect(stderr).to.match(/warning: storage "thin" has .* free on node pve1, but the disk can grow by 900 GiB/)

@@ -103,7 +103,7 @@ for (const pveVersion of RELEASES) {
       expect(onlyGets()).to.equal(true)
       const text = await cluster.run(['proxmox', 'vm', 'delete', 'scratch', '--purge', '--dry-run'])
       expect(text.stdout).to.contain('scsi0: nas:103/vm-103-disk-0.qcow2, 8 GiB').and.to.contain('backup job nightly')
-      expect(text.stderr).to.equal('')
+      expect(text.stderr).to.equal('dry run: nothing was changed\n')
     })
 
     it('deletes unreferenced disks on request', async () => {

@@ -10,7 +10,7 @@ import {BaseCommand} from '../base-command.js'
 import {runChange, applyOptions} from '../change.js'
 import {countFlag, dryRunFlag, ifNotExistsFlag, nativeFlag, waitFlags, warningsFlag, textFlag} from '../flags.js'
 import {overcommitFlag, memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
-import {createdText, previewText} from './created-text.js'
+import {createdText, existingPreviewText} from './created-text.js'
 import {TakenCheck} from '../../services/create/taken.js'
 
 /** Base of commands that clone a guest or template. */
@@ -75,7 +75,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
         if (!allowDuplicate) await this.unwrap(taken.beforeStart(existing.preview, args.name))
         return runChange<ExistingGuest, ExistingGuest>(this, existing, flags, {
           progress: `start ${args.name}`,
-          planned: previewText,
+          planned: existingPreviewText,
           done: createdText,
         })
       }

@@ -6,14 +6,16 @@ import {singleGuests} from '../../services/create/batch.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
 import type {GuestBatch, GuestCreateRequest} from '../../services/create/request.js'
 import {planGuests, type GuestCreatePlan} from '../../services/create/create.js'
-import type {GuestKind} from '../../services/create/kind.js'
+import type {GuestKind, NumberedGuest} from '../../services/create/kind.js'
 import {ExistingGuests, expectedBy, type ExistingGuest, type ExistingPlan} from '../../services/create/existing.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges, applyOptions, plannedTogether, type ChangeOutput} from '../change.js'
 import {readDefaultKey} from '../process/ssh-keys.js'
-import {createdText, placementLines, previewText} from './created-text.js'
+import {createdText, existingPreviewText, placementLines} from './created-text.js'
+import {newGuestText} from './preview-text.js'
+import {terminalWidth} from '../output/wrap.js'
 
 import type {Typed} from '../ask-missing.js'
 import type {Answers, Question} from '../terminal/questions.js'
@@ -27,7 +29,9 @@ import {nodeShellOf} from '../node/node-shell.js'
 const NO_ADDRESS =
   'has no guest agent, so "vm ssh" cannot find its DHCP address. To avoid that, use --ip, --user-data, or a template from "template build"'
 
-type NewOrExistingPlan = Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>
+type NewOrExistingPlan = Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest> & {
+  readonly guest?: NumberedGuest
+}
 
 /** The JSON output of `vm create` and `lxc create`. */
 export type GuestCreateOutput = ChangeOutput<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>
@@ -205,7 +209,13 @@ export abstract class GuestCreateCommand extends BaseCommand {
     })
     const result = await runChanges(this, plannedTogether(plans.map(withAddress), nameOf, several), flags, {
       progress: `create ${what}`,
-      planned: previewText,
+      planned: (preview) => {
+        if (!('source' in preview)) return existingPreviewText(preview)
+
+        const index = plans.findIndex((plan) => plan.preview === preview)
+        const text = newGuestText('would create', plans[index]!.guest!, terminalWidth(this.runtime.stdout))
+        return index === 0 ? text : `\n${text}`
+      },
       done: createdText,
       ...(allowDuplicate && {nameKey: 'vmid'}),
     })

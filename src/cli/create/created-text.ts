@@ -1,24 +1,28 @@
 import {guestLabel} from '../../domain/guest.js'
 import type {GuestSource} from '../../services/create/kind.js'
 import type {PlacementReport} from '../../services/create/placement.js'
-import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
+import type {CreatedGuest} from '../../services/create/report.js'
 import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {metConditions} from '../guest/wait-for-flag.js'
 
 /** The first line says why the node was chosen and others were excluded. Further lines name the chosen storages. */
-export function placementLines({node, reason, rejected, storages = []}: PlacementReport): string[] {
+export function placementLines(placement: PlacementReport): string[] {
+  const {node, reason, rejected} = placement
   const others = rejected.map((other) => `${other.node}: ${other.reason}`).join('; ')
   const known = others === '' || reason.includes(others)
-  return [
-    `on ${node}: ${reason}${known ? '' : ` (not ${others})`}`,
-    ...storages.map(
-      ({alternatives, flag, storage}) => `using ${storage} (or choose ${alternatives.join(' or ')} with ${flag})`,
-    ),
-  ]
+  return [`on ${node}: ${reason}${known ? '' : ` (not ${others})`}`, ...storageChoiceLines(placement)]
 }
 
-function sourceText(source: GuestSource): string {
+/** Names the storages that were chosen for the user, and their alternatives. */
+export function storageChoiceLines({storages = []}: PlacementReport): string[] {
+  return storages.map(
+    ({alternatives, flag, storage}) => `using ${storage} (or choose ${alternatives.join(' or ')} with ${flag})`,
+  )
+}
+
+/** Says what a guest is created from, e.g. `from ubuntu-22.04`. */
+export function sourceText(source: GuestSource): string {
   if (source.kind === 'empty') return 'with an empty disk'
   return `from ${source.kind === 'template' ? (source.name ?? source.vmid) : source.volume}`
 }
@@ -41,18 +45,10 @@ export function createdText(guest: CreatedGuest | ExistingGuest, seconds: number
   return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s`
 }
 
-export function previewText(plan: ExistingGuest | GuestPreview): string {
+/** Describes what `--if-not-exists` would do with a guest that exists. */
+export function existingPreviewText(plan: ExistingGuest): string {
   if ('resumed' in plan) return `${guestLabel(plan)} on ${plan.node} is unfinished, would complete it`
-  if (!('source' in plan)) return `${existingText(plan)}${plan.changed ? ', would start it' : ''}`
-  return [
-    `${guestLabel(plan)}:`,
-    ...placementLines(plan.placement),
-    ...plan.steps,
-    ...(plan.notes ?? []),
-    ...(plan.source.kind === 'template'
-      ? []
-      : Object.entries(plan.parameters).map(([key, value]) => `  ${key}: ${String(value)}`)),
-  ].join('\n')
+  return `${existingText(plan)}${plan.changed ? ', would start it' : ''}`
 }
 
 function existingText(guest: GuestChange): string {

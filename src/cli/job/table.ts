@@ -1,10 +1,15 @@
 import {formatRetention, type Retention} from '../../domain/backup/retention.js'
-import type {ChangedJob, JobGuest, JobPreview, JobView} from '../../services/job/jobs.js'
+import {defined} from '../../domain/defined.js'
+import type {ChangedJob, JobGuest, JobPlan, JobPreview, JobView} from '../../services/job/jobs.js'
 import type {ChangeText} from '../change.js'
 import type {Column} from '../output/columns.js'
 import {asRelativeTime, asTime} from '../output/human.js'
 import {homelab} from '../../domain/text/advice.js'
 import {localZoneLabel} from '../../domain/time/format.js'
+
+/** The API keys that select the guests of a job. */
+const SELECTION_KEYS: ReadonlySet<string> = new Set(['all', 'exclude', 'node', 'pool', 'vmid'])
+const SWITCH_KEYS: ReadonlySet<string> = new Set(['enabled', 'protected', 'repeat-missed'])
 
 export const jobColumns: readonly Column<JobView>[] = [
   {key: 'id', header: 'ID', whole: true},
@@ -76,13 +81,18 @@ export function guestNames(guests: readonly JobGuest[]): string {
 }
 
 /** Texts of `job create` and `job set`. */
-export function jobText(verb: 'change' | 'create'): ChangeText<JobPreview, ChangedJob> {
+export function jobText(plan: JobPlan): ChangeText<JobPreview, ChangedJob> {
+  const verb = plan.before === undefined ? 'create' : 'change'
   return {
     planned({changes, id, nextRuns}) {
       if (verb === 'change' && changes.length === 0) return `job ${id}: no changes`
-      const times = nextRuns.map(asTime).join(', ')
-      const runs = nextRuns.length === 0 ? [] : [`  next runs: ${times} ${localZoneLabel()}`]
-      return [`would ${verb} job ${id}:`, ...changeLines(changes), ...runs].join('\n')
+
+      const lines = [`would ${verb} job ${id}:`, ...guestChangeLines(plan), ...settingLines(changes)]
+      if (nextRuns.length > 0 && plan.after.enabled) {
+        lines.push(`  next runs: ${nextRuns.map(asTime).join(', ')} ${localZoneLabel()}`)
+      }
+
+      return lines.join('\n')
     },
     check: ({id}) => homelab`proxmox job show ${id}`,
     done({changed, changes, enabled, id, nextRunAt}) {
@@ -91,6 +101,36 @@ export function jobText(verb: 'change' | 'create'): ChangeText<JobPreview, Chang
       return [`job ${id} ${verb}d${enabled ? '' : ' (disabled)'}`, ...changeLines(changes), ...runs].join('\n')
     },
   }
+}
+
+/** Names the guests that a list gains and loses. Any other selection is described in full. */
+function guestChangeLines({after, before, preview}: JobPlan): string[] {
+  if (!preview.changes.some(({key}) => SELECTION_KEYS.has(key))) return []
+  if (before === undefined) return [`  guests: ${coverageOf(after)}`]
+  if (before.guests === undefined || after.guests === undefined || before.node !== after.node) {
+    return [`  guests: ${coverageOf(before)} -> ${coverageOf(after)}`]
+  }
+
+  const added = guestsExcept(after.guests, before.guests)
+  const removed = guestsExcept(before.guests, after.guests)
+  const lines: string[] = []
+  if (added.length > 0) lines.push(`  add: ${guestNames(added)}`)
+  if (removed.length > 0) lines.push(`  remove: ${guestNames(removed)}`)
+  return [...lines, `  guests afterwards: ${coverageOf(after)}`]
+}
+
+function guestsExcept(guests: readonly JobGuest[], others: readonly JobGuest[]): JobGuest[] {
+  return guests.filter(({vmid}) => !others.some((other) => other.vmid === vmid))
+}
+
+function settingLines(changes: JobPreview['changes']): string[] {
+  const settings = changes.filter(({key}) => !SELECTION_KEYS.has(key))
+  const yesOrNo = (value: string | undefined) => value && (value === '1' ? 'yes' : 'no')
+  const readable = settings.map(({after, before, key}) => {
+    if (SWITCH_KEYS.has(key)) return defined({key, before: yesOrNo(before), after: yesOrNo(after)})
+    return defined({key: key === 'prune-backups' ? 'keep' : key, before, after})
+  })
+  return changeLines(readable)
 }
 
 function changeLines(changes: ChangedJob['changes']): string[] {

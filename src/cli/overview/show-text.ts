@@ -1,9 +1,8 @@
-import type {GuestDisk} from '../../domain/device/disks.js'
-import type {GuestNic} from '../../domain/device/nics.js'
 import {guestLabel, topicOf} from '../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {PendingValue} from '../../services/guest-config/config.js'
 import type {ShownGuest} from '../../services/overview/show.js'
+import {diskText, joined, nicText} from '../output/devices.js'
 import type {Hints} from '../output/hints.js'
 import {asBytes, asPercent, asRelativeTime, asShareOf, asTime, asUptime} from '../output/human.js'
 import {stateColors} from '../output/render.js'
@@ -135,35 +134,8 @@ function timeText(time: string, {nowMs, width}: Screen): string {
   return width === undefined ? asTime(time) : `${asRelativeTime(time, nowMs)} (${asTime(time)})`
 }
 
-function joined(...facts: (0 | false | string | undefined)[]): string {
-  return facts.filter(Boolean).join(', ')
-}
-
 function limited(lines: readonly string[]): readonly string[] {
   return lines.length <= MAX_LISTED ? lines : [...lines.slice(0, MAX_LISTED), `and ${lines.length - MAX_LISTED} more`]
-}
-
-function diskText({key, kind, mountPath, sizeBytes, storage, volume}: GuestDisk): string {
-  if (kind === 'cdrom') return `${key}: CD-ROM, ${volume === 'none' ? 'empty' : volume}`
-  if (kind === 'cloudinit') return `${key}: cloud-init drive`
-  const facts = joined(
-    sizeBytes && storage ? `${asBytes(sizeBytes)} on ${storage}` : volume,
-    kind !== 'rootfs' && mountPath && `mounted at ${mountPath}`,
-  )
-  return `${key}: ${facts}`
-}
-
-function nicText({bridge, firewall, ip, key, linkDown, mac, model, vlan}: GuestNic): string {
-  const facts = joined(
-    bridge,
-    vlan && `VLAN ${vlan}`,
-    model,
-    ip,
-    mac,
-    firewall && 'firewall',
-    linkDown && 'disconnected',
-  )
-  return `${key}: ${facts}`
 }
 
 /** Names only the options that differ: `set ssd=1`, `tag=10 -> tag=20`. */

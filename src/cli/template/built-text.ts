@@ -1,20 +1,30 @@
 import {guestLabel} from '../../domain/guest.js'
-import type {BuiltTemplate, TemplatePreview} from '../../services/template/build.js'
-import {placementLines} from '../create/created-text.js'
+import type {BuiltTemplate, TemplatePlan, TemplatePreview} from '../../services/template/build.js'
+import {placementLines, storageChoiceLines} from '../create/created-text.js'
+import {newGuestFields} from '../create/preview-text.js'
+import {layOutPreview, type PreviewField} from '../output/preview.js'
 
 export function builtText(template: BuiltTemplate): string {
   const {image, node, serves, storage} = template
   return `${guestLabel(template)} on ${node} built from ${image.name} on ${storage}, for ${serves.join(', ')}`
 }
 
-export function templatePreviewText(preview: TemplatePreview): string {
-  return [
-    `${guestLabel(preview)}:`,
-    ...targetLines(preview),
-    `checksum ${preview.image.checksum}`,
-    ...preview.steps,
-    ...Object.entries(preview.parameters).map(([key, value]) => `  ${key}: ${String(value)}`),
-  ].join('\n')
+/** Describes a template that is not built yet. @param width in terminal cells; undefined for a pipe */
+export function templatePreviewText({preview, template}: TemplatePlan, width: number | undefined): string {
+  const {image, node, parameters, placement, serves, steps} = preview
+  const fields: PreviewField[] = [
+    ...newGuestFields({...template.vm, parameters}),
+    ['Usable on', serves.join(', ')],
+    ['Checksum', image.checksum],
+    ['Build only', ...Object.entries(template.bootOptions).map(([key, value]) => `${key}: ${String(value)}`)],
+    ['Steps', ...steps],
+    ['Notes', ...storageChoiceLines(placement)],
+  ]
+  return layOutPreview(
+    `would build template ${guestLabel(preview)} on ${node}, from the image ${image.name}`,
+    fields,
+    width,
+  )
 }
 
 /** Describes the node of a template, and which other nodes can use it. */

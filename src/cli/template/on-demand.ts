@@ -8,6 +8,7 @@ import {confirmMissing, planMissingTemplate, waitForOtherBuild} from '../../serv
 import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
 import type {BaseCommand} from '../base-command.js'
 import {runChange, type ChangeFlags, type ChangeOutput} from '../change.js'
+import {terminalWidth} from '../output/wrap.js'
 import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
@@ -63,7 +64,9 @@ export async function buildMissingTemplate(
   }
   if (flags['dry-run'] === true || flags['print-native'] === true) {
     command.note(`template "${name}" not found, so it would be built first:`)
-    return runChange(command, await command.unwrap(plan()), flags, {planned: templatePreviewText, done: builtText})
+    const build = await command.unwrap(plan())
+    const planned = () => templatePreviewText(build, terminalWidth(command.runtime.stdout))
+    return runChange(command, build, flags, {planned, done: builtText})
   }
 
   const isBuiltElsewhere = async () => {

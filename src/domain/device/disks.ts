@@ -83,8 +83,13 @@ export function readDisk(type: GuestType, key: string, value: string): DiskLine 
 export function disksOf(type: GuestType, settings: GuestSettings): GuestDisk[] {
   return settingKeys(settings)
     .filter((key) => isDiskKey(type, key))
-    .sort((a, b) => rank(a) - rank(b) || naturalOrder(a, b))
+    .sort(diskOrder)
     .flatMap((key) => diskAt(type, settings, key) ?? [])
+}
+
+/** Compares the keys of disks for sorting, in the order of `disksOf`. */
+export function diskOrder(a: string, b: string): number {
+  return rank(a) - rank(b) || naturalOrder(a, b)
 }
 
 /** The disk with this key, current or pending; undefined if there is none. */

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {isSameGuest, vmCreationTime} from '../../domain/guest/identity.js'
-import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {
   decideRetention,
   formatRetention,
@@ -62,6 +62,9 @@ export interface PrunePreview {
 
 interface Pruned extends PrunePreview, TaskResult {}
 
+/** `owner` is the guest's label, which has no name if the guest was deleted. */
+export type PrunePlan = Plan<PrunePreview, Pruned> & {readonly owner: string}
+
 /**
  * Deletes old backups by a retention policy. The server selects the backups, and its selection is verified before
  * anything is deleted.
@@ -74,19 +77,20 @@ export class BackupPruneService extends Service {
   private readonly serverClock = this.pve.serverClock
 
   /** A plan for each guest and storage with backups. */
-  plan(request: PruneRequest): ResultAsync<Plan<PrunePreview, Pruned>[], Failure> {
+  plan(request: PruneRequest): ResultAsync<PrunePlan[], Failure> {
     return this.cluster.resources(undefined, request.places.storages ?? 'all').andThen((resources) => {
       const placed = backupStoragesToList(resources, request.places)
       if (placed.isErr()) return errAsync(placed.error)
       return new ResultAsync(this.planAll(placed.value.requested, request, resources.guests)).map((previews) =>
-        previews.map((preview) =>
-          makePlan<PrunePreview, Pruned>({
+        previews.map((preview) => ({
+          owner: ownerLabel(preview, resources.guests),
+          ...makePlan<PrunePreview, Pruned>({
             preview,
             changes: preview.removed > 0,
             destructive: true,
             apply: (options) => new ResultAsync(this.prune(preview, options)),
           }),
-        ),
+        })),
       )
     })
   }
@@ -371,4 +375,9 @@ function unknownOwner({type, vmid}: Guest, cause: Failure): Failure {
     message: `cannot tell which backups belong to ${guestNoun(type)} ${vmid}, so nothing was deleted: ${cause.message}`,
     hint: `Try again later, or select other guests. If no other guest has ever had the VMID ${vmid} on this storage, use --trust-server`,
   }
+}
+
+function ownerLabel({type, vmid}: PrunePreview, guests: readonly Guest[]): string {
+  const guest = guests.find((candidate) => candidate.vmid === vmid && candidate.type === type)
+  return guest === undefined ? `${guestNoun(type)} ${vmid}` : guestLabel(guest)
 }

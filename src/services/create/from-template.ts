@@ -297,6 +297,7 @@ function placedClone(
       making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(source)}`,
       after: [...moves, ...optionSteps(allOptions)],
       parameters: allOptions,
+      inherited: storage === undefined ? config : withDisksOn(storage, source, config),
       rootOptions: rootOptionsIn(type, parameters, config),
       warnings: access.warnings,
       notes: [...storageNotes, ...migrationNotes(type, migration), ...access.notes],

@@ -117,6 +117,8 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
   readonly after: readonly string[]
   /** The options for the preview: all options of a new guest, or those to set in a clone. */
   readonly parameters: GuestOptions
+  /** For the preview of a clone: the configuration of its source, with the disks on their new storage. */
+  readonly inherited?: Readonly<Record<string, unknown>>
   /** Those of `parameters` that are reserved for root@pam. */
   readonly rootOptions?: RootOptions
   readonly warnings: readonly Prose[]

@@ -43,9 +43,13 @@ export function laterSteps({after, request, setup}: PlacedGuest): string[] {
   return [
     ...after,
     ...(setup.diskBytes === undefined ? [] : [`grow the boot disk to ${formatSize(setup.diskBytes)}`]),
-    ...startSteps(request),
-    ...request.waitFor.map(({text}) => `wait for ${text}`),
+    ...startAndWaitSteps(request),
   ]
+}
+
+/** Describes the steps that follow once the guest is configured. */
+export function startAndWaitSteps(request: PlacedGuest['request']): string[] {
+  return [...startSteps(request), ...request.waitFor.map(({text}) => `wait for ${text}`)]
 }
 
 function startSteps({firstBoot, setupScript, start}: PlacedGuest['request']): string[] {

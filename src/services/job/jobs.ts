@@ -77,7 +77,8 @@ interface DeletedJob extends TaskResult {
   readonly changed: true
 }
 
-type JobPlan = Plan<JobPreview, ChangedJob>
+/** A planned change, with the job before and after it. A new job has no `before`. */
+export type JobPlan = Plan<JobPreview, ChangedJob> & {readonly before: JobView | undefined; readonly after: JobView}
 
 /** Backup jobs of the cluster, with guests by name. */
 export class BackupJobService extends Service {
@@ -202,12 +203,14 @@ export class BackupJobService extends Service {
         return jobWarnings(job, before, resources).map((problems) => {
           const warnings = [...problems, ...duplicateWarnings(parameters, otherJobs)]
           const preview = {id, parameters, unset, changes, nextRuns, warnings}
-          return makePlan({
+          const plan = makePlan({
             preview,
             warnings,
             changes: before === undefined || changes.length > 0,
             apply: () => this.apply(preview, before === undefined),
           })
+          const after = viewOf(changedJob({options}, preview), resources.guests)
+          return {...plan, before: before && viewOf(before, resources.guests), after}
         })
       })
   }
@@ -239,9 +242,9 @@ export class BackupJobService extends Service {
   }
 }
 
-function changedJob({options}: BackupJob, {parameters, unset}: JobPreview): BackupJob {
+function changedJob({options}: Pick<BackupJob, 'options'>, {id, parameters, unset}: JobPreview): BackupJob {
   const kept = Object.entries(options).filter(([key]) => !unset.includes(key))
-  return jobFrom({...Object.fromEntries(kept), ...parameters})
+  return jobFrom({id, ...Object.fromEntries(kept), ...parameters})
 }
 
 export function viewOf({options: _options, vmids, exclude, ...job}: BackupJob, guests: readonly Guest[]): JobView {

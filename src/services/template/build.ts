@@ -74,7 +74,7 @@ export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 
 
 /** A planned template, and the nodes that can use its disks. */
 type ServingTemplate = PlacedTemplate & {readonly serves: readonly string[]}
-export type TemplatePlan = Plan<TemplatePreview, BuiltTemplate>
+export type TemplatePlan = Plan<TemplatePreview, BuiltTemplate> & {readonly template: PlacedTemplate}
 
 /**
  * Fails with `not-supported` if the server is older than 8.4 and cannot build templates from images. Passes on the
@@ -152,7 +152,7 @@ export class TemplateBuildService extends Service {
     const description = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt})
     const downloaded = vm.source.kind === 'image' && vm.source.downloaded === true ? [vm.source.volume] : []
     const deleted = keepImage ? [] : downloaded
-    return makePlan({
+    const plan = makePlan<TemplatePreview, BuiltTemplate>({
       preview: {
         vmid,
         name: order.name,
@@ -179,6 +179,7 @@ export class TemplateBuildService extends Service {
       ],
       apply: (options) => this.maker.make(template, options).map((made) => ({...made, serves})),
     })
+    return {...plan, template}
   }
 
   private async placeAll(

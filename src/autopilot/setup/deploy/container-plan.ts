@@ -4,7 +4,8 @@ import {errAsync, ok, okAsync, safeTry, type Result, type ResultAsync} from 'nev
 
 import {readContainerCreate} from '../../../cli/create/container.js'
 import type {GuestCreateInput} from '../../../cli/create/read.js'
-import {previewText} from '../../../cli/create/created-text.js'
+import {newGuestText} from '../../../cli/create/preview-text.js'
+import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -72,7 +73,7 @@ export function planContainer(
 
     const [plan] = yield* planGuests(pve, CONTAINERS, [order!])
     return ok<ContainerPlan>({
-      text: previewText(plan!.preview),
+      text: newGuestText('create', plan!.guest, terminalWidth(input.runtime.stdout)),
       apply: (apply) =>
         expectContainer(pve, name, description, apply)
           .andThen(() => plan!.apply(apply))
@@ -81,7 +82,7 @@ export function planContainer(
   })
 }
 
-/** The plan is also printed when the deployment goes ahead, so it must not say "would" as `previewText` does. */
+/** The plan is also printed when the deployment goes ahead, so it must not say "would". */
 function existingStep(container: ExistingGuest): string {
   const label = `${guestLabel(container)} on ${container.node}`
   if (container.resumed === true) return `finish creating ${label}`

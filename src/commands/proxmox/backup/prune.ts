@@ -9,6 +9,8 @@ import {
   alwaysWaitFlags,
   warningsFlag,
 } from '../../../cli/flags.js'
+import {prunePreviewText} from '../../../cli/backup/preview-text.js'
+import {terminalWidth} from '../../../cli/output/wrap.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChanges} from '../../../cli/change.js'
@@ -90,11 +92,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
       },
       flags,
       {
-        planned: ({backups, keep: policy, storage, type, vmid}) =>
-          [
-            `${guestNoun(type)} ${vmid} on ${storage} (${policy}):`,
-            ...backups.map(({mark, volume}) => `  ${mark.padEnd(9)} ${volume}`),
-          ].join('\n'),
+        planned: (_preview, plan) => prunePreviewText(plan, terminalWidth(this.runtime.stdout)),
         done: ({removed, storage, type, vmid}) => `${guestNoun(type)} ${vmid} on ${storage}: ${removed} deleted`,
         ...(count > 0 && {progress: 'prune backups'}),
         question: `Delete ${count} ${count === 1 ? 'backup' : 'backups'}?`,

@@ -3,6 +3,8 @@ import {BACKUP_TIMEOUT_MS, backupTimeoutFlag} from '../../../cli/backup/run-flag
 import {restoreFlags, restoreRequest} from '../../../cli/backup/restore-flags.js'
 import {nodeShellOf} from '../../../cli/node/node-shell.js'
 import {backupArg} from '../../../cli/backup/backup-command.js'
+import {restorePreviewText} from '../../../cli/backup/preview-text.js'
+import {terminalWidth} from '../../../cli/output/wrap.js'
 import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import type {Typed} from '../../../cli/ask-missing.js'
@@ -10,7 +12,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
 import type {Prose} from '../../../domain/text/advice.js'
-import {restoredText, restoreQuestion, restoreSteps} from '../../../services/backup/restore-text.js'
+import {restoredText, restoreQuestion} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
@@ -124,7 +126,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
       {...plan, preview, apply: (options) => plan.apply(options).map(restoredOutput)},
       timedFlags,
       {
-        planned: () => restoreSteps(plan.prepared),
+        planned: () => restorePreviewText(plan.prepared, terminalWidth(this.runtime.stdout)),
         done: (restored) => restoredText(restored),
         progress: `restore ${plan.preview.source.volume}`,
         ...defined({question: confirmation?.question, answer: confirmation?.name}),

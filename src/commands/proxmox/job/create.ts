@@ -85,6 +85,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     const guests = argv as string[]
     const options = {...DEFAULTS, ...request, ...(guests.length > 0 && {guests}), enabled: !flags.disable}
     const jobs = await this.use(BackupJobService)
-    return runChange(this, await this.unwrap(jobs.planCreate(flags.id, options)), flags, jobText('create'))
+    const plan = await this.unwrap(jobs.planCreate(flags.id, options))
+    return runChange(this, plan, flags, jobText(plan))
   }
 }

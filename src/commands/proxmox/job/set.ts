@@ -66,7 +66,7 @@ The exit code is 6 if someone else changes the job at the same time.`
       }),
     )
     return runChange(this, plan, flags, {
-      ...jobText('change'),
+      ...jobText(plan),
       ...(plan.destructive && {question: 'Change the job anyway?'}),
     })
   }

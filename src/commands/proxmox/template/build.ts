@@ -8,6 +8,7 @@ import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {imageNamed} from '../../../domain/template/image-catalog.js'
 import {TemplateBuildService, type BuiltTemplate, type TemplatePreview} from '../../../services/template/build.js'
 import {runChanges, plannedTogether} from '../../../cli/change.js'
+import {terminalWidth} from '../../../cli/output/wrap.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {changeOf, type GuestChange} from '../../../services/lookup/guests.js'
@@ -82,7 +83,13 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
       flags,
       {
         progress: `build ${request.name}`,
-        planned: (preview) => ('image' in preview ? templatePreviewText(preview) : keptText(preview)),
+        planned: (preview) => {
+          if (!('image' in preview)) return keptText(preview)
+
+          const index = plans.findIndex((plan) => plan.preview === preview)
+          const text = templatePreviewText(plans[index]!, terminalWidth(this.runtime.stdout))
+          return index === 0 ? text : `\n${text}`
+        },
         done: (built) => ('image' in built ? builtText(built) : keptText(built)),
       },
     )

@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 
 import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange, confirm} from '../../../cli/change.js'
-import {createdText, previewText} from '../../../cli/create/created-text.js'
+import {createdText, existingPreviewText} from '../../../cli/create/created-text.js'
 import {guestRequest} from '../../../cli/create/description.js'
 import {IMPORT_TIMEOUT_MS, importFlags, type ImportFlags} from '../../../cli/import/flags.js'
 import {remoteOva} from '../../../cli/import/ova.js'
@@ -72,7 +72,8 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       const expected = {allowDuplicate, name, vmid, start, waitFor: []}
       const guests = await this.use(ExistingGuests)
       const existing = await this.unwrap(guests.plan('qemu', expected, applyOptions(this, flags)))
-      if (existing !== undefined) return runChange(this, existing, flags, {planned: previewText, done: createdText})
+      if (existing !== undefined)
+        return runChange(this, existing, flags, {planned: existingPreviewText, done: createdText})
     }
 
     const context = {runtime: this.runtime, signal: this.signal, onClose: this.onClose.bind(this)}

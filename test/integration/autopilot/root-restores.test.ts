@@ -121,6 +121,7 @@ describe('restores of guests that need root', () => {
         pve,
         volume,
         service: guestService('any', volume.includes('-lxc-') ? 'lxc' : 'vm'),
+        request: {},
         ssh: nodeShell({} as never, pve, undefined),
         options: {deadline: Infinity, pollIntervalMs: 5},
         context: {progress: {...progress}, onProgress: (more: RestoreProgress) => Object.assign(progress, more)},

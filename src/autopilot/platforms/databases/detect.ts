@@ -24,7 +24,9 @@ const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-na
  * Shell script that prints `sqlite PATH` for each argument with an SQLite header. Most batches have none, so it checks
  * the whole batch first. The names that `head -v` prints are not usable, because newer versions quote them.
  */
-const PRINT_SQLITE = String.raw`has_header() { head -q -c 15 -- "$@" 2>/dev/null | grep -aq "SQLite format 3"; }
+const PRINT_SQLITE = String.raw`has_header() {
+  case $(head -q -c 15 -- "$@" 2>/dev/null | tr -d "\0") in *"SQLite format 3"*) ;; *) return 1 ;; esac
+}
 has_header "$@" || exit 0
 for file; do
   if has_header "$file"; then printf "sqlite %s\0" "$file"; fi
@@ -36,8 +38,8 @@ done`
  * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
  */
 const DETECT = String.raw`export LC_ALL=C
-[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1 | grep -a K)" = OK ] 2>/dev/null ||
-  { echo 'GNU find, awk, grep, sed or tr is missing' >&2; exit 1; }
+[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
+  { echo 'GNU find, awk, sed or tr is missing' >&2; exit 1; }
 classify() {
 ${engineCases.join('\n')}
 }

@@ -226,7 +226,7 @@ esac`
     stub({awk: 'exit 127'})
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)
-    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, grep, sed or tr is missing')
+    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, sed or tr is missing')
   })
 
   it('refuses to replace a database that another process has open', async () => {

@@ -2,12 +2,20 @@ import {safeTry} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
 import {VmidPicker} from '../../services/create/free-vmid.js'
+import {startAndWaitSteps} from '../../services/create/report.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
 import {TemplateMaker} from '../../services/template/make.js'
-import {confirmMissing, planMissingTemplate, waitForOtherBuild} from '../../services/template/on-demand.js'
+import {
+  confirmMissing,
+  planMissingTemplate,
+  waitForOtherBuild,
+  type MissingTemplatePlan,
+} from '../../services/template/on-demand.js'
 import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
 import type {BaseCommand} from '../base-command.js'
 import {runChange, type ChangeFlags, type ChangeOutput} from '../change.js'
+import {newGuestFields} from '../create/preview-text.js'
+import {layOutPreview} from '../output/preview.js'
 import {terminalWidth} from '../output/wrap.js'
 import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
@@ -65,7 +73,7 @@ export async function buildMissingTemplate(
   if (flags['dry-run'] === true || flags['print-native'] === true) {
     command.note(`template "${name}" not found, so it would be built first:`)
     const build = await command.unwrap(plan())
-    const planned = () => templatePreviewText(build, terminalWidth(command.runtime.stdout))
+    const planned = () => buildAndClonesText(build, terminalWidth(command.runtime.stdout))
     return runChange(command, build, flags, {planned, done: builtText})
   }
 
@@ -95,6 +103,20 @@ export async function buildMissingTemplate(
   command.progress.stop()
   if (!hasLost) command.note(builtText(command.unwrap(made)))
   return undefined
+}
+
+function buildAndClonesText({clones, ...build}: MissingTemplatePlan, width: number | undefined): string {
+  // The node was chosen for the first VM, and the template follows it.
+  const vm = {...build.template.vm, placement: clones[0]!.placement}
+  const texts = [templatePreviewText({...build, template: {...build.template, vm}}, width)]
+
+  for (const clone of clones) {
+    const title = `would then create ${clone.name}, as a clone of ${build.preview.name}`
+    const fields = newGuestFields(clone).filter(([label]) => label !== 'Node')
+    texts.push(layOutPreview(title, [...fields, ['Then', ...startAndWaitSteps(clone.request)]], width))
+  }
+
+  return texts.join('\n\n')
 }
 
 function withSimilarImages(notFound: Failure, name: string, catalog: readonly CloudImage[]): Failure {

@@ -20,6 +20,9 @@ import {TEMPLATE_DISK_BYTES, TemplateBuildService, templateLayers, type Template
 import {PublishedChecksums} from './checksum.js'
 import {unfinishedBuilds, type Builder} from './unfinished-builds.js'
 
+/** The build of a template, and the VMs that wait for it. Their settings are planned as if they used its image. */
+export type MissingTemplatePlan = TemplatePlan & {readonly clones: readonly GuestCreatePlan['guest'][]}
+
 /** The customary VMIDs of templates. A low VMID could be one that the user's script asks for next. */
 const TEMPLATE_VMIDS = {first: 9000, last: 9999}
 const BUILD_POLL_MS = 2000
@@ -83,7 +86,7 @@ export function planMissingTemplate(
   pve: Pve,
   {agentTimeoutMs, batch, builder, image}: MissingTemplate,
   signal: AbortSignal,
-): ResultAsync<TemplatePlan, Failure> {
+): ResultAsync<MissingTemplatePlan, Failure> {
   const {cloudInit, hardware, layers} = batch.request
   return safeTry(async function* () {
     yield* checkDiskSize(batch.request, [{diskBytes: TEMPLATE_DISK_BYTES}])
@@ -95,7 +98,8 @@ export function planMissingTemplate(
       hardware: {...hardware, options: {agent: '1', ...hardware.options, ...defined({cpu: image.cpu})}},
       minDiskBytes: TEMPLATE_DISK_BYTES,
     }
-    const [{guest}] = (yield* planGuests(pve.fresh(), VMS, [{...batch, request: trial}])) as [GuestCreatePlan]
+    const trialPlans = yield* planGuests(pve.fresh(), VMS, [{...batch, request: trial}])
+    const [{guest}] = trialPlans as [GuestCreatePlan]
     const {bridge, storage} = creationOn(guest.node, layers)
     const request = {
       image,
@@ -107,6 +111,6 @@ export function planMissingTemplate(
       keepImage: false,
     }
     const [plan] = yield* pve.service(TemplateBuildService).plan(request, signal)
-    return ok(plan as TemplatePlan)
+    return ok({...plan!, clones: trialPlans.map((trialPlan) => trialPlan.guest)})
   })
 }

@@ -119,6 +119,12 @@ describe('building a template with the guest agent', () => {
     expect(error.details.reason).to.equal('has-user-data')
   })
 
+  it('a dry run shows the build, and then the settings of the VM', async () => {
+    const {stdout} = await server.cluster.run(`${CREATE} --cores 3 --dry-run`.split(' '))
+    expect(stdout).to.match(/^would build template [^]*would then create web, .*\n\nCPUs +3\n/)
+    expect(stdout).not.to.contain('--node')
+  })
+
   for (const [line, exitCode] of [
     [`${CREATE} --dry-run`, 0],
     [`${CREATE} --no-download`, 5],

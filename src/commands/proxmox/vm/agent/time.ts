@@ -1,4 +1,5 @@
 import {VmAgentQueryCommand} from '../../../../cli/guest/agent-query-command.js'
+import {asTime} from '../../../../cli/output/human.js'
 import type {Guest} from '../../../../domain/guest.js'
 import type {AgentService} from '../../../../services/shell/agent.js'
 
@@ -12,7 +13,7 @@ export default class VmAgentTime extends VmAgentQueryCommand<{time: string; ahea
     '<%= config.bin %> <%= command.id %> --all',
   ]
 
-  protected readonly columns = [{key: 'time'}, {key: 'aheadSeconds'}]
+  protected readonly columns = [{key: 'time', format: asTime}, {key: 'aheadSeconds'}]
 
   protected query(agent: AgentService, vm: Guest) {
     return agent.query(vm, 'get-time').map(({timeMs}) => ({

@@ -1,4 +1,5 @@
 import {GuestRowsCommand} from '../../../../cli/guest/rows-command.js'
+import {asTime} from '../../../../cli/output/human.js'
 import type {Guest} from '../../../../domain/guest.js'
 import type {AgentReplies} from '../../../../domain/shell/agent-answers.js'
 import {AgentService} from '../../../../services/shell/agent.js'
@@ -9,7 +10,11 @@ export default class VmAgentUsers extends GuestRowsCommand<AgentReplies['get-use
 
   protected override readonly skipsStopped = true
   protected readonly noun = 'logged-in users'
-  protected readonly columns = [{key: 'user'}, {key: 'loginTime', header: 'SINCE'}, {key: 'domain', default: false}]
+  protected readonly columns = [
+    {key: 'user'},
+    {key: 'loginTime', header: 'SINCE', format: asTime},
+    {key: 'domain', default: false},
+  ]
 
   protected async rowsOf(vm: Guest) {
     return (await this.use(AgentService)).query(vm, 'get-users')

@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../domain/failure.js'
+import {unquotedTimeHint} from '../domain/time/moment.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
@@ -127,7 +128,10 @@ export function valueOfBoolean(word: string, line: CommandLine): Failure {
 /** The usage failure for words that a command does not take. */
 export function unexpectedArguments(values: readonly string[], line: CommandLine): Failure {
   const message = `unexpected argument ${values.map((value) => `"${value}"`).join(', ')}`
-  return failure('usage', message, {hint: foreignValueHint(values[0] ?? '', line) ?? surplusHint(line)})
+  const [first = ''] = values
+  return failure('usage', message, {
+    hint: unquotedTimeHint(first) ?? foreignValueHint(first, line) ?? surplusHint(line),
+  })
 }
 
 function surplusHint({args, command, flags}: CommandLine): Prose {

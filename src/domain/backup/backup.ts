@@ -3,9 +3,9 @@ import {fail, failure, type Failure} from '../failure.js'
 import {groupBy} from '../group-by.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {homelab, prose, type Prose} from '../text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 import {formatTime, formatTimeWithZone} from '../time/format.js'
-import {parsePeriod} from '../time/moment.js'
+import {parsePeriod, unquotedTimeHint} from '../time/moment.js'
 
 /** A backup of a guest on a storage. */
 export interface Backup {
@@ -104,7 +104,9 @@ export function parseBackupAddress(text: string): Result<BackupAddress, Failure>
   const [, guest, which] = /^([^\s:/@]+)@(.+)$/.exec(text) ?? []
   if (guest !== undefined && which !== undefined && isMoment(which)) return ok({guest, which})
   return fail('usage', `invalid backup "${text}"`, {
-    hint: prose`Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: ${homelab`proxmox backup list`}`,
+    hint:
+      unquotedTimeHint(text) ??
+      prose`Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: ${homelab`proxmox backup list`}`,
     details: {field: 'backup', value: text},
   })
 }
@@ -132,25 +134,26 @@ function isMoment(which: string): boolean {
  * @param backups all backups of the guest. Among copies of one backup, the first is chosen.
  */
 export function pickBackup(backups: readonly Backup[], {guest, which}: BackupReference): Result<Backup, Failure> {
-  // A safety copy must not be chosen by accident, so a date alone does not match it.
+  const sorted = [...groupBy(backups, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
+  // A safety copy must not be chosen by accident, so that takes its time. It still makes its date ambiguous.
   const hasTimeOfDay = which.includes(':')
-  const eligible = backups.filter(({safetyCopy}) => hasTimeOfDay || safetyCopy !== true)
-  const sorted = [...groupBy(eligible, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
-  if (sorted.length === 0) return err(noBackup(guest, backups))
-  if (which === 'latest' || which === 'oldest') return ok((which === 'latest' ? sorted[0] : sorted.at(-1)) as Backup)
+  const eligible = sorted.filter(({safetyCopy}) => hasTimeOfDay || safetyCopy !== true)
+  if (eligible.length === 0) return err(noBackup(guest, backups))
+  if (which === 'latest') return ok(eligible[0]!)
+  if (which === 'oldest') return ok(eligible.at(-1)!)
 
   const period = parsePeriod(which)
   const matches = sorted.filter(({time}) => period?.includes(Date.parse(time)))
-  const [found, another] = matches
+  const found = matches.find((backup) => eligible.includes(backup))
   if (found === undefined) {
     const times = sorted.slice(0, 5).map(({time}) => formatTime(time))
     return fail('not-found', `no backup of ${guest} from ${which}`, {
-      hint: `Backups: ${times.join(', ')}`,
+      hint: sentences(matches.length > 0 && 'To choose a safety copy, add its time', `Backups: ${times.join(', ')}`),
       details: {guest, which},
     })
   }
 
-  if (another === undefined) return ok(found)
+  if (matches.length === 1) return ok(found)
 
   const choices = matches.slice(0, 10).map(({time, volume}) => `${volume} (${formatTimeWithZone(time)})`)
   return fail('ambiguous-name', `${guest} has ${matches.length} backups from ${which}`, {

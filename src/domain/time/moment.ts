@@ -60,3 +60,9 @@ function notOne(text: string): Result<never, Failure> {
     hint: 'use e.g. 90s, 2h or 3d (ago), 2026-01-31 or 2026-01-31T10:00',
   })
 }
+
+/** Returns a hint if a stray argument is a time of day, which the shell has split from its date. */
+export function unquotedTimeHint(word: string): string | undefined {
+  if (!/^\d\d:\d\d(?::\d\d)?$/.test(word)) return undefined
+  return `Put quotes around a date with its time, as in "2026-01-31 ${word}"`
+}

@@ -98,6 +98,15 @@ describe('names of backups', () => {
     })
   }
 
+  it('a date is ambiguous if a safety copy shares it with a backup', () => {
+    const all = [backup('2026-01-02T10:00:00Z'), {...backup('2026-01-02T11:00:00Z'), safetyCopy: true as const}]
+    expect(pickBackup(all, {guest: 'web', which: '2026-01-02'})._unsafeUnwrapErr().kind).to.equal('ambiguous-name')
+  })
+
+  it('a time that was pasted without quotes gets a hint', () => {
+    expect(parseBackupAddress('17:00:00')._unsafeUnwrapErr().hint).to.contain('"2026-01-31 17:00:00"')
+  })
+
   it('a backup reference without a time skips safety copies, and a hint names them', () => {
     const [old, copy] = ['2026-01-02T03:04:05Z', '2026-01-03T03:04:05Z'].map((time) => ({
       ...backup(time),

@@ -79,7 +79,7 @@ const ACCESS: readonly Subject[] = [
       '--last-name Li': {lastname: 'Li'},
       '--groups guests': {groups: 'guests'},
       '--no-enabled': {enable: '0'},
-      '--expires-at 2099-01-01': {expire: '4070995199'},
+      '--expires-at 2099-01-01': {expire: '4071023999'},
       '--unset expires-at': {expire: '0'},
       '--comment new': {comment: 'new'},
     },
@@ -91,7 +91,7 @@ const ACCESS: readonly Subject[] = [
     path: '/access/users/root@pam/token/ci',
     rows: {
       '--privilege-separation': {privsep: '1'},
-      '--expires-at 2099-01-01': {expire: '4070995199'},
+      '--expires-at 2099-01-01': {expire: '4071023999'},
       '--unset expires-at': {expire: '0'},
       '--comment new': {comment: 'new'},
     },

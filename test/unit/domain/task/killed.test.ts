@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {createdVolumes} from '../../../src/domain/task/killed.js'
+import {createdVolumes} from '../../../../src/domain/task/killed.js'
 
 const START = new Date('2026-01-01T12:00:00Z')
 const LOG = ['  Logical volume "vm-7-disk-0" created.']

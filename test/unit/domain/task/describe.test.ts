@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {describeTasks} from '../../../src/domain/task/describe.js'
-import type {TaskSummary} from '../../../src/domain/task/task.js'
+import {describeTasks} from '../../../../src/domain/task/describe.js'
+import type {TaskSummary} from '../../../../src/domain/task/task.js'
 
 const TASK: TaskSummary = {
   upid: '',

@@ -41,7 +41,6 @@ const LINES: Readonly<Record<string, string>> = {
   'proxmox network list': '--node pve1',
   'proxmox network show': 'vmbr0 --node pve1',
   'proxmox placement explain': 'db',
-  'proxmox vm agent fsinfo': 'db',
   'proxmox vm cloudinit dump': 'ubuntu-22.04 user',
   'proxmox vm config diff': 'db --pending',
   'proxmox vm nic list': 'db',
@@ -66,6 +65,9 @@ async function readingLines(upid: string): Promise<string[]> {
 function requiredArguments({args, id}: Command.Loadable, upid: string): string {
   if ('node' in args) return 'pve1'
   const guest = id.includes(':vm:') ? 'db' : 'dns'
+  // These commands take a selection instead, so their guest is optional.
+  if (/:agent:|:ip$/.test(id)) return guest
+
   const required = Object.values(args).filter((arg) => arg.required)
   return required.map(({name}) => (name === 'upid' ? upid : guest)).join(' ')
 }

@@ -4,7 +4,8 @@ import {rawLxcLines, type BackupContents} from '../guest/backup-contents.js'
 
 /** The configuration file in a backup: description, options by name, then the original volume of each disk. */
 export function configText({type, config, disks}: BackupContents): string {
-  const {description, lxc: _lxc, ...options} = config
+  const {description, env, lxc: _lxc, ...options} = config
+  const variables = env === undefined ? [] : String(env).split('\0')
   const lines = [
     ...(description === undefined
       ? []
@@ -20,6 +21,7 @@ export function configText({type, config, disks}: BackupContents): string {
     ...Object.keys(options)
       .sort()
       .map((key) => `${key}: ${options[key]}`),
+    ...variables.map((variable) => `lxc.environment.runtime: ${variable}`),
     ...rawLxcLines(config),
   ]
   if (type === 'qemu') {

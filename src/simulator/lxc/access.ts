@@ -35,6 +35,16 @@ export function checkOptionAccess(call: Call, change: OptionChange): void {
   for (const key of change.remove ?? []) checkOption(call, change, key, true)
 }
 
+/** False for the variables, unless the caller may also change them. */
+export function mayReadOption(call: Call, key: unknown): boolean {
+  return key !== 'env' || call.has(`/vms/${call.vmid}`, 'VM.Config.Options')
+}
+
+/** Leaves out the options that the caller may not read. */
+export function readableOptions<T>(call: Call, options: Readonly<Record<string, T>>): Record<string, T> {
+  return Object.fromEntries(Object.entries(options).filter(([key]) => mayReadOption(call, key)))
+}
+
 function checkOption(call: Call, change: OptionChange, key: string, removed: boolean): void {
   const {vmid, pool, before, set} = change
   if (key === 'features') {

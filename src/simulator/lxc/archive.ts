@@ -7,6 +7,7 @@ import {findVolume, storageOnNode} from '../storage/volumes.js'
 
 import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import type {ImageConfig} from '../storage/registry.js'
 import type {Log} from './volumes.js'
 
 /** Size of an extracted template archive compared to the archive. */
@@ -31,7 +32,7 @@ interface ArchiveContents {
   /** Total size of the files, in bytes. */
   readonly dataBytes: number
   /** Options that an OCI image sets. */
-  readonly oci?: {readonly entrypoint?: string; readonly env?: readonly string[]}
+  readonly oci?: ImageConfig
 }
 
 /**

@@ -15,6 +15,7 @@ import {findVolume, hasContent, storageConfig, storageOnNode} from '../storage/v
 import {checkOptionAccess} from './access.js'
 import {archiveContents, findArchive, type Source, unpack} from './archive.js'
 import {mountPoints, printMountPoint, printNetwork, withNewAddress} from './mount-points.js'
+import {ociOptions} from './oci.js'
 import {normalOption, optionsOf} from './options.js'
 import {startContainer} from './power.js'
 import {createVolumes, destroyVolumes, freeVolumes} from './volumes.js'
@@ -393,21 +394,6 @@ function renewedNetworks(world: World, saved: GuestConfig): GuestConfig {
       .filter(([key]) => /^net\d+$/.test(key))
       .map(([key, value]) => [key, withNewAddress(String(value), () => randomMac(world))]),
   )
-}
-
-/** The options that an OCI image sets (docs/proxmox/files.md, "OCI images"). */
-function ociOptions(
-  base: GuestConfig,
-  {entrypoint, env}: {readonly entrypoint?: string; readonly env?: readonly string[]},
-): GuestConfig {
-  const nets = Object.entries(base).filter(([key]) => /^net\d+$/.test(key))
-  return {
-    cmode: 'console',
-    ...(entrypoint !== undefined && {entrypoint}),
-    ...(env && env.length > 0 && {env: env.join('\0')}),
-    // the interface already has a MAC address, so no new one is generated
-    ...Object.fromEntries(nets.map(([key, value]) => [key, printNetwork(`${value},host-managed=1`, () => '')])),
-  }
 }
 
 function addToHa(world: World, vmid: number): void {

@@ -41,6 +41,7 @@ async function boot(world: World, guest: GuestRecord, task: Task): Promise<void>
   checkQuotas(next)
   checkVolumes(world, next)
   checkBridges(world, next, task)
+  checkHostManaged(next)
   checkInit(next, task)
   await task.sleep(START_SECONDS)
   const current = loadGuest(world, 'lxc', node, vmid)
@@ -65,6 +66,16 @@ function checkInit({behaviour, vmid}: GuestRecord, task: Task): void {
   task.log('sync_wait: 34 An error occurred in another process (expected sequence number 7)')
   task.log(`__lxc_start: 2119 Failed to spawn container "${vmid}"`)
   die(`startup for container '${vmid}' failed`)
+}
+
+/** The node cannot use SLAAC for an interface that it manages. The wording of the error is not recorded. */
+function checkHostManaged({config}: GuestRecord): void {
+  for (const key of Object.keys(config).filter((name) => /^net\d+$/.test(name))) {
+    const nic = parsePropertyString(String(config[key]))
+    if (nic.get('host-managed') === '1' && nic.get('ip6') === 'auto') {
+      die(`${key}: SLAAC is not supported with a host-managed network configuration`)
+    }
+  }
 }
 
 function checkQuotas({config}: GuestRecord): void {

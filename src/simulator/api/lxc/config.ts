@@ -2,6 +2,7 @@ import {withConfigLock} from '../../guest/config-lock.js'
 import {configDigest, loadGuest} from '../../guest/guests.js'
 import {nextConfig, pendingList} from '../../guest/pending.js'
 import {snapshotOf} from '../../guest/snapshots.js'
+import {mayReadOption, readableOptions} from '../../lxc/access.js'
 import {shownOptions} from '../../lxc/options.js'
 import {updateContainer} from '../../lxc/update.js'
 
@@ -20,8 +21,11 @@ export const lxcConfigRoutes: Routes = {
     return null
   },
 
-  [`GET ${PATH}/pending`]: ({world, node, vmid}) =>
-    pendingList(world, loadGuest(world, 'lxc', node, vmid), shownOptions),
+  [`GET ${PATH}/pending`](call) {
+    const {world, node, vmid} = call
+    const entries = pendingList(world, loadGuest(world, 'lxc', node, vmid), shownOptions)
+    return entries.filter(({key}) => mayReadOption(call, key))
+  },
 }
 
 /** The configuration after the next start; with `current` the present one, with `snapshot` that of a snapshot. */
@@ -35,5 +39,5 @@ function readConfig(call: Call): Json {
         ? guest.config
         : nextConfig(guest)
       : snapshotOf(guest, snapshot).config
-  return {...shownOptions(config), digest: configDigest(world, guest)}
+  return {...readableOptions(call, shownOptions(config)), digest: configDigest(world, guest)}
 }

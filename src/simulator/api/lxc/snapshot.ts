@@ -15,6 +15,7 @@ import {systemAt} from '../../system/disk.js'
 import {die} from '../../kernel/pve-error.js'
 import {checkForeignSnapshot} from '../../storage/stray-snapshots.js'
 import {storageConfig} from '../../storage/volumes.js'
+import {readableOptions} from '../../lxc/access.js'
 import {mountPoints} from '../../lxc/mount-points.js'
 import {halt, startContainer} from '../../lxc/power.js'
 import {hasFeature} from '../../lxc/volumes.js'
@@ -75,7 +76,10 @@ export const lxcSnapshotRoutes: Routes = {
   },
 
   [`GET ${PATH}/{snapname}/config`]: (call) =>
-    snapshotConfig(loadGuest(call.world, 'lxc', call.node, call.vmid), call.required('snapname')),
+    readableOptions(
+      call,
+      snapshotConfig(loadGuest(call.world, 'lxc', call.node, call.vmid), call.required('snapname')),
+    ),
 
   async [`PUT ${PATH}/{snapname}/config`](call) {
     const {world, node, vmid} = call

@@ -127,13 +127,13 @@ export const storageTransferRoutes: Routes = {
       task.log(`Pulling OCI image '${reference}' to '${target.path}'`)
       const at = reference.lastIndexOf(':')
       const tag = reference.slice(at + 1)
-      const {tags, size} = registryImage(reference.slice(0, at))
+      const {config, tags, size} = registryImage(reference.slice(0, at))
       if (!tags.includes(tag)) die(`Error reading manifest ${tag}: manifest unknown`)
       task.log('Getting image source signatures')
       await download(task, size)
       task.log('Writing manifest to image destination')
       if (!hasRoom(world, target.storage, node, size)) die(`unable to write '${target.path}': No space left on device`)
-      putFile(world, node, target, {size, inside: {ostype: null, oci: reference}})
+      putFile(world, node, target, {size, inside: {ostype: null, oci: config(tag)}})
     })
   },
 

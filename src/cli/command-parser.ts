@@ -27,6 +27,7 @@ import {misplacedFlag, withSeparatorHint} from './remote-command.js'
 import type {Progress} from './terminal/progress.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {CommandLine} from './usage-errors.js'
+import {redactVariables} from '../domain/text/redact.js'
 
 export type Values = Record<string, unknown>
 
@@ -177,7 +178,7 @@ export class CommandParser {
     if (completed === undefined) return this.command.fail('interrupted', 'cancelled')
     await this.hooks.answered(completed.answers)
     const all = [...argv, ...completed.words]
-    this.command.note(`$ ${String(this.command.hints.adapt(homelab`${commandWords} ${all}`))}`)
+    this.command.note(`$ ${String(this.command.hints.adapt(homelab`${commandWords} ${redactVariables(all)}`))}`)
     return parse(input, all)
   }
 

@@ -115,6 +115,9 @@ export class Printer {
 
   #trace(error: unknown): void {
     if (!(error instanceof Error)) return
+    // oclif's message repeats the arguments, which may be variables with passwords.
+    if (error.constructor.name === 'UnexpectedArgsError') return
+
     const {cause} = error
     const causes = cause instanceof Error ? `\ncaused by: ${cause.stack ?? cause.message}` : ''
     this.command.runtime.stderr.write(`${printableLines(`${error.stack ?? error.message}${causes}`)}\n`)

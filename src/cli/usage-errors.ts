@@ -127,7 +127,9 @@ export function valueOfBoolean(word: string, line: CommandLine): Failure {
 
 /** The usage failure for words that a command does not take. */
 export function unexpectedArguments(values: readonly string[], line: CommandLine): Failure {
-  const message = `unexpected argument ${values.map((value) => `"${value}"`).join(', ')}`
+  // A variable whose --env was forgotten may be a password.
+  const shown = line.flags.includes('env') ? values.map((value) => value.replace(/=.*/s, '=…')) : values
+  const message = `unexpected argument ${shown.map((value) => `"${value}"`).join(', ')}`
   const [first = ''] = values
   return failure('usage', message, {
     hint: unquotedTimeHint(first) ?? foreignValueHint(first, line) ?? surplusHint(line),

@@ -7,6 +7,7 @@ import {accessFlags, keyOption} from './access-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
 import {asIs, count, disk, fieldsOf, flagsOf, inGroup, list, memory, only, option, text, yesNo} from './options.js'
+import {variableFlags} from '../guest-config/variable-flags.js'
 
 export const containerOptions = {
   ...guestOptions,
@@ -65,6 +66,7 @@ export const containerOptions = {
 export const containerFlags = {
   ...flagsOf(containerOptions),
   set: textsFlag('Set any other Proxmox VE option, e.g. dev0=/dev/net/tun; repeatable.', 'KEY=VALUE'),
+  ...variableFlags,
   'no-net': Flags.boolean({
     description: 'Create the container without a network interface.',
     helpGroup: 'NETWORK',

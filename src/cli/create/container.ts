@@ -18,6 +18,7 @@ import {readPairs} from '../guest-config/pairs.js'
 import {checkOverlap, othersOf} from './set-flag.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 import type {FlagValues} from '../list-command.js'
+import {Secret} from '../../domain/text/secret.js'
 
 /** Values of a request that are not options of the container. */
 interface ContainerInputEnvironment extends InputEnvironment {
@@ -223,7 +224,7 @@ export function readContainerCreate(
           .andThen((pairs) => othersOf('lxc', pairs))
           .andThrough((set) => checkSet(set, typed)),
       ]),
-    ({ask, machineClass}, [{password, sshKeys: typedKeys}, others]) =>
+    ({ask, machineClass}, [{password, sshKeys: typedKeys}, {env, ...others}]) =>
       keysOfFile(ask.sshKeys, 'sshKeys')
         .andThen((keys) => {
           const waitFor = flags['wait-for'] ?? []
@@ -238,7 +239,7 @@ export function readContainerCreate(
           setup: {
             ...request.setup,
             nets: numberedNets(request.setup.nets),
-            options: {...request.setup.options, ...others},
+            options: {...request.setup.options, ...others, ...(env !== undefined && {env: new Secret(env)})},
           },
           fetch: {...request.fetch, download: ask.download ?? ('auto' as const)},
           fieldOf,

@@ -16,6 +16,7 @@ import {diskText, nicText} from '../output/devices.js'
 import {asBytes} from '../output/human.js'
 import {layOutPreview, type PreviewField} from '../output/preview.js'
 import {sourceText, storageChoiceLines} from './created-text.js'
+import {variablesToSet} from '../../domain/create/variables.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -76,7 +77,7 @@ export function newGuestFields(guest: PlacedGuest): PreviewField[] {
   // Unused disks are not cloned.
   const disks = keys.filter((key) => isDiskKey(type, key) && !key.startsWith('unused')).sort(diskOrder)
   const nics = keys.filter((key) => /^net\d+$/.test(key)).sort(naturalOrder)
-  const described = new Set(['memory', ...disks, ...nics, ...nics.map(ipConfigKey)])
+  const described = new Set(['env', 'memory', ...disks, ...nics, ...nics.map(ipConfigKey)])
   const others = Object.entries(parameters).filter(([key]) => !described.has(key) && !DESCRIBED.test(key))
 
   const clone = creation.kind === 'clone' ? creation.options : undefined
@@ -90,6 +91,7 @@ export function newGuestFields(guest: PlacedGuest): PreviewField[] {
     ['Format', clone?.format],
     ['Networks', ...nics.map((key) => plannedNicText(guest, config, key))],
     ['Login', loginText(guest, config)],
+    ['Variables', variablesToSet(parameters).join(', ')],
     ['User data', userData && 'from --user-data'],
     ...optionFields(type, {...cloned, ...Object.fromEntries(others)}),
   ]

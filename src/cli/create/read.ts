@@ -14,6 +14,7 @@ import type {AccessFlags, AccessInput} from './access-flags.js'
 import type {GuestFileOptions} from './description.js'
 import type {UserDataFlags} from './user-data-flag.js'
 import type {CreationFlags} from './guest-options.js'
+import type {VariableFlags} from '../guest-config/variable-flags.js'
 
 /** Sources that a command reads the request from. */
 export interface GuestCreateInput extends AccessInput {
@@ -28,7 +29,7 @@ export interface GuestCreateRequests<R> {
 }
 
 /** Flags that are not options of the guest. */
-export type ReadFlags = AccessFlags & Partial<CreationFlags> & UserDataFlags
+export type ReadFlags = AccessFlags & Partial<CreationFlags> & UserDataFlags & VariableFlags
 
 /** The options on the command line, and how to merge them with those of a file. */
 interface AskReader<A> {
@@ -79,9 +80,16 @@ export function readOrders<A extends GuestFileOptions, M, R>(
     )
 }
 
-/** Refuses to use stdin for two flags, before anything is read. */
+/** Refuses to use stdin for two flags. */
 function checkStdin({file, ...flags}: AskReader<unknown>['flags']): Result<void, Failure> {
   const readsLogin = flags['password-stdin'] === true || (flags['ssh-key'] ?? []).includes('-')
+  if (flags['env-from']?.includes('-') && (file === '-' || readsLogin || flags['user-data'] === '-')) {
+    return fail('usage', 'stdin can only be used once', {
+      hint: 'Use a file: --env-from FILE',
+      details: {field: '--env-from'},
+    })
+  }
+
   if (flags['user-data'] === '-' && (file === '-' || readsLogin))
     return fail('usage', 'stdin can only be used once', {
       hint: 'Use a file: --user-data FILE',

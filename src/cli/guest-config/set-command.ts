@@ -17,6 +17,7 @@ import {namesAndPairs, readPairs} from './pairs.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
 import type {FlagValues} from '../list-command.js'
+import {withVariables, type VariableFlags} from './variable-flags.js'
 
 export type ConfigSetFlags = FlagValues<typeof GuestConfigSetCommand.flags>
 
@@ -72,7 +73,7 @@ export async function setConfig(
   command: BaseCommand,
   type: GuestType,
   words: readonly string[],
-  flags: ConfigSetFlags,
+  flags: ConfigSetFlags & VariableFlags,
 ): Promise<object> {
   // Raw LXC lines are often pasted as `key: value` and repeat their key, which would cause misleading errors below.
   const keys = words.flatMap((word) => /^([\w.]+) *[:=]/.exec(word)?.[1] ?? [])
@@ -83,12 +84,14 @@ export async function setConfig(
   const guests = await selectGuests(command, type, names, flags)
   if (guests.length === 0) command.note(`no ${guestNoun(type)}s found`)
 
-  const set = await command.unwrap(readPairs(pairs, command.runtime))
+  const allPairs = await command.unwrap(withVariables(command, pairs, flags))
+  const set = await command.unwrap(readPairs(allPairs, command.runtime))
   const config = await command.use(ConfigService)
   const request = await command.unwrap(
     config.check(type, {
       set,
       delete: keysIn(flags.unset),
+      deleteVariables: keysIn(flags['unset-env']),
       revert: keysIn(flags.revert),
       allowDuplicate: flags['allow-duplicate'],
       replace: flags.replace,

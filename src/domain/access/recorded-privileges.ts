@@ -142,12 +142,15 @@ proxmox lxc rename: /vms VM.Audit, /vms VM.Config.Network
 proxmox lxc resume: ?
 proxmox lxc set --cores: /vms VM.Audit, /vms VM.Config.CPU
 proxmox lxc set --description: /vms VM.Audit, /vms VM.Config.Options
+proxmox lxc set --env-from: /vms VM.Audit, /vms VM.Config.Options
+proxmox lxc set --env: /vms VM.Audit, /vms VM.Config.Options
 proxmox lxc set --memory: /vms VM.Audit, /vms VM.Config.Memory
 proxmox lxc set --name: /vms VM.Audit, /vms VM.Config.Network
 proxmox lxc set --on-boot: /vms VM.Audit, /vms VM.Config.Options
 proxmox lxc set --protection: /vms VM.Audit, /vms VM.Config.Options
 proxmox lxc set --swap: /vms VM.Audit, /vms VM.Config.Memory
 proxmox lxc set --tags: /vms VM.Audit, /vms VM.Config.Options
+proxmox lxc set --unset-env: /vms VM.Audit, /vms VM.Config.Options
 proxmox lxc set cores= hostname=: /vms VM.Audit, /vms VM.Config.CPU, /vms VM.Config.Network
 proxmox lxc set memory=: /vms VM.Audit, /vms VM.Config.Memory
 proxmox lxc show: /vms VM.Audit

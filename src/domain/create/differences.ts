@@ -14,6 +14,7 @@ import type {ContainerSetup} from './container-setup.js'
 import type {CreationDefaults} from './defaults.js'
 import {plainOptions} from './memory.js'
 import type {VmHardware} from './vm-hardware.js'
+import {variablesToSet} from './variables.js'
 
 type Config = Readonly<Record<string, unknown>>
 type Properties = ReadonlyMap<string, string>
@@ -33,6 +34,7 @@ export interface RequestedSettings {
 export interface SettingDifference {
   /** A key of the configuration, or `node`, `vmid`, `pool`, `storage`, `diskSize`, `bridge`, `disk` or `net`. */
   readonly key: string
+  /** For `env`, only the names of the variables that differ. */
   readonly requested: ConfigValue
   /** Absent if the guest does not have the setting or device. */
   readonly actual?: ConfigValue
@@ -112,6 +114,9 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
       differences.push({key, requested: wanted, ...defined({actual})})
   }
 
+  const variables = variablesToSet(options, config)
+  if (variables.length > 0) differences.push({key: 'env', requested: variables.join(', ')})
+
   for (const disk of unmatched(disks, diskKeys, (spec, key) => isDisk(type, spec, key, String(config[key]))))
     differences.push({key: 'disk', requested: diskText(disk)})
   const netKeys = keys.filter((key) => /^net\d+$/.test(key))
@@ -123,6 +128,7 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
 /** Describes a difference on one line: `cores is 2, not 4`. */
 export function differenceText({actual, key, requested}: SettingDifference): string {
   const shown = (value: ConfigValue): string => plainValue(value).replaceAll(/\s+/g, ' ')
+  if (key === 'env') return `env does not show the requested value of ${requested}`
   if (key === 'description' || key === 'sshkeys') return `${key} is different`
   return actual === undefined
     ? `${key} ${shown(requested)} is missing`

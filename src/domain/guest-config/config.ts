@@ -8,6 +8,8 @@ import {naturalOrder} from '../text/natural-order.js'
 import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 import {parseSize} from '../text/size.js'
 import {isServerKey} from './server-keys.js'
+import {differingVariables, splitVariables} from './variables.js'
+import {defined} from '../defined.js'
 
 export type ConfigValue = boolean | number | string
 /** A configuration in readable form: flags as booleans, numbers as numbers, SSH keys in plain text. */
@@ -89,6 +91,7 @@ export function sameConfigValue(key: string, a: ConfigValue | undefined, b: Conf
   if (a === b) return true
   if (typeof a !== 'string' || typeof b !== 'string')
     return a !== undefined && b !== undefined && String(a) === String(b)
+  if (key === 'env') return sorted(splitVariables(a)) === sorted(splitVariables(b))
   if (key === 'tags') return sorted(parseTags(a)) === sorted(parseTags(b))
   if (key === 'description' || key === 'sshkeys') return a.trimEnd() === b.trimEnd()
   return a.includes('=') && sorted(partsOf(a)) === sorted(partsOf(b))
@@ -110,12 +113,19 @@ export function configDifferences(before: ConfigValues, after: ConfigValues): Co
   )
 }
 
+/** Describes the change of one key. For a container's variables, it lists those that differ, without their values. */
 export function difference(
   key: string,
   before: ConfigValue | undefined,
   after: ConfigValue | undefined,
 ): ConfigDifference {
-  return {key, ...(before !== undefined && {before}), ...(after !== undefined && {after})}
+  if (key === 'env') return defined({key, before: maskVariables(before, after), after: maskVariables(after, before)})
+  return defined({key, before, after})
+}
+
+function maskVariables(env: ConfigValue | undefined, other: ConfigValue | undefined): string | undefined {
+  const names = differingVariables(env, other)
+  return names.length === 0 ? undefined : names.map((name) => `${name}=${MASK}`).join(' ')
 }
 
 /** Prints changes like diff(1): `- cores: 2`, `+ cores: 4`. The lines of a long value are kept together. */

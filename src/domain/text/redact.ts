@@ -46,6 +46,14 @@ export function isSecretParameter(name: string, value = ''): boolean {
   return SECRET_PARAMETERS.has(name.toLowerCase()) || SECRET_VALUE.test(value)
 }
 
+/** Replaces the values of `--env NAME=VALUE` and `env=NAME=VALUE` in the words of a command line. */
+export function redactVariables(words: readonly string[]): string[] {
+  return words.map((word, index) => {
+    const variable = words[index - 1] === '--env' ? /^([^=]*=).*/s : /^((?:--|--set=)?env=[^=]*=).*/s
+    return word.replace(variable, `$1${REDACTED}`)
+  })
+}
+
 /**
  * Replaces secrets, also if they are percent-encoded, form-encoded or in JSON. Starts with the longest, because one
  * secret can contain another.

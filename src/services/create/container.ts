@@ -10,7 +10,7 @@ import {defined} from '../../domain/defined.js'
 import {findGuestsByName} from '../../domain/guest.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import type {GuestKind, TemplateClone} from './kind.js'
-import {findContainerFile} from './new-container.js'
+import {applicationSteps, findContainerFile} from './new-container.js'
 import type {ContainerCreateRequest} from './request.js'
 import {laterRootSteps} from './root-options.js'
 
@@ -40,7 +40,7 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
   templateOf,
   findFiles: findContainerFile,
   needsDefaultStorage: ({layers, setup}) => needsDefaultStorage({creation: creationOn(undefined, layers), setup}),
-  remainingSteps: ({setup}) => laterRootSteps(containerRootOptions(setup)),
+  remainingSteps: ({setup}) => laterRootSteps(containerRootOptions(setup), applicationSteps(setup.options)),
   settings: ({setup}) => containerSettings(setup),
 }
 

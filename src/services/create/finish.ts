@@ -32,6 +32,7 @@ import {runSetupScript, withSavedLog, type SetupScript} from './setup-script.js'
 import {importWrites, PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {withInheritedVariables} from '../../domain/create/variables.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -259,10 +260,10 @@ export class GuestFinishService extends Service {
     const label = guestLabel(guest)
     let config = firstConfig
     for (let attempt = 1; ; attempt++) {
-      const values = optionsFor(config)
+      const values = optionsFor(config).map((requested) => withInheritedVariables(requested, config))
       if (values.isErr()) return err(values.error)
       if (Object.keys(values.value).length === 0) return ok(undefined)
-      const guard = allocatesVolume(guest.type, values.value) ? digestOf(config) : {}
+      const guard = allocatesVolume(guest.type, values.value) || 'env' in values.value ? digestOf(config) : {}
       const done = await this.follow(
         () => this.devices.change(guest, `configure ${label}`, {...values.value, ...guard}),
         `configuration of ${label}`,

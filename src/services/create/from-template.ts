@@ -269,7 +269,7 @@ function placedClone(
       return [
         {node: source.node, command: guestCommand(type, 'clone', [source.vmid, vmid], flags)},
         ...nativeMigration(type, vmid, migration),
-        ...(hasOptions || hasDefaults ? nativeOptions(type, node, 'set', [vmid], allOptions) : []),
+        ...nativeOptions(type, node, 'set', [vmid], allOptions),
         ...nativeResize(type, node, vmid, bootDiskKey(type, config), diskBytes),
       ]
     }

@@ -5,6 +5,7 @@ import type {GuestType} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {NumberedGuest} from './kind.js'
+import {variablesToSet} from '../../domain/create/variables.js'
 
 /** The commands of Proxmox VE's own tools that would create and start a guest. */
 export function nativeCommands({firstVmid, native, node, request, type}: NumberedGuest): NativeLine[] {
@@ -26,8 +27,12 @@ export function nativeOptions(
   node: string,
   verb: 'create' | 'set',
   operands: readonly (number | string)[],
-  options: GuestOptions,
+  allOptions: GuestOptions,
 ): NativeLine[] {
+  const {env: _, ...options} = allOptions
+  const variables = variablesToSet(allOptions).flatMap((name) => nativeVariable(node, Number(operands[0]), name))
+  if (verb === 'set' && Object.keys(options).length === 0) return variables
+
   const secrets = Object.keys(options).filter((key) => options[key] instanceof Secret)
   const plain = Object.fromEntries(
     Object.entries(options).map(([key, value]) => [
@@ -38,5 +43,17 @@ export function nativeOptions(
   return [
     ...secrets.map((key) => ({node, command: `read -rsp '${key}: ' ${key.toUpperCase()}`})),
     {node, command: guestCommand(type, verb, operands, plain)},
+    ...variables,
+  ]
+}
+
+/** `pct set --env` would erase all other variables, so these commands edit the new container's configuration file. */
+function nativeVariable(node: string, vmid: number, name: string): NativeLine[] {
+  const file = `/etc/pve/lxc/${vmid}.conf`
+  const prefix = `lxc.environment.runtime: ${name}=`
+  return [
+    {node, command: `IFS= read -rsp '${name}: ' VALUE`},
+    {node, command: `sed -i '/^${prefix}/d' ${file}`},
+    {node, command: `echo "${prefix}$VALUE" >> ${file}`},
   ]
 }

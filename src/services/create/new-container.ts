@@ -23,6 +23,8 @@ import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
 import {nativeOptions} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type ContainerCreateRequest, type NamedGuest} from './request.js'
+import type {SetupSteps} from './finish.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
 
 /** Finds the template file or the OCI image of new containers. */
 export function findContainerFile(
@@ -41,6 +43,15 @@ export function findContainerFile(
   return (node === undefined ? ok(undefined) : checkNode(node, name, resources))
     .asyncAndThen(() => pve.service(ContainerSourceService).find(source, resources, node, fetch))
     .map((found) => ({chooseNode: (guest, expected) => placeContainer(pve, request, found, guest, expected)}))
+}
+
+/**
+ * The step that sets a new container's variables and command; empty if there are none. The creation task would replace
+ * them with those of an OCI image, and any template file can be such an image.
+ */
+export function applicationSteps({entrypoint, env}: GuestOptions): SetupSteps {
+  if (entrypoint === undefined && env === undefined) return {}
+  return {configure: () => ok(defined({entrypoint, env}))}
 }
 
 function placeContainer(
@@ -74,7 +85,9 @@ function placeContainer(
       ...newContainerOptions({name, volume, setup, creation: defaults, storage, ...defined({password})}),
       ...access.options,
     }
-    const {ostemplate: _, ...flags} = parameters
+    const {entrypoint, env, ...initial} = parameters
+    const later = defined({entrypoint, env})
+    const {ostemplate: _, ...flags} = initial
     const isMissing = found.volumeOn(node) === undefined
     const download = isMissing ? found.fetchTo?.(node).unwrapOr(undefined) : undefined
     const isImplicit = isMissing && source.kind === 'appliance' && request.fetch.download === 'auto'
@@ -92,12 +105,12 @@ function placeContainer(
         const fetched = await pve.service(ContainerSourceService).fetch(found, node, options)
         return fetched.map(({task}) => (task === undefined ? [] : [{step: 'fetch', task}]))
       },
-      creation: {kind: 'create', parameters},
-      setup: {},
+      creation: {kind: 'create', parameters: initial},
+      setup: applicationSteps(later),
       marker: {template: [], devices: []},
       before: isMissing ? [`fetch ${volume}`] : [],
       making: `create from ${volume}`,
-      after: [],
+      after: Object.keys(later).map((key) => `set ${key}`),
       parameters,
       rootOptions: containerRootOptions(setup),
       notes: [...notes, ...access.notes],
@@ -105,6 +118,7 @@ function placeContainer(
       native: (id) => [
         ...(isMissing ? [fetchLine(source, node, volume)] : []),
         ...nativeOptions('lxc', node, 'create', [id, volume], flags),
+        ...nativeOptions('lxc', node, 'set', [id], later),
       ],
     })
   })

@@ -46,7 +46,7 @@ export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<Num
     return {
       ...noted,
       creation: {...creation, parameters},
-      setup: {...guest.setup, ...laterRootSteps(rootOptions)},
+      setup: laterRootSteps(rootOptions, guest.setup),
       after: [...guest.after, `set ${keys.join(', ')}`],
     }
   })
@@ -67,10 +67,13 @@ export function untrustedSource(
   })
 }
 
-/** The step that sets the root-only options of a guest that is not a clone; empty if there are none. */
-export function laterRootSteps(options: RootOptions): SetupSteps {
+/** Adds the root-only options of a guest that is not a clone to the steps after its creation. */
+export function laterRootSteps(options: RootOptions, steps: SetupSteps = {}): SetupSteps {
   const later = Object.entries(options).filter(([key]) => !isNeededAtCreation(key))
-  return later.length === 0 ? {} : {configure: () => ok(Object.fromEntries(later))}
+  if (later.length === 0) return steps
+
+  const others: SetupSteps['configure'] = steps.configure ?? (() => ok({}))
+  return {...steps, configure: (config) => others(config).map((set) => ({...set, ...Object.fromEntries(later)}))}
 }
 
 /** A VM's boot order depends on its disks, and its EFI disk on the architecture. */

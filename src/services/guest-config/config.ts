@@ -50,6 +50,7 @@ import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-
 import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {importWrites, PoolGuard} from '../storage/pool-guard.js'
+import {keepOtherVariables} from './variables.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
@@ -74,6 +75,8 @@ export interface ConfigRequest {
   readonly set: Readonly<Record<string, string>>
   readonly secrets?: Readonly<Record<string, Secret>>
   readonly delete?: readonly string[]
+  /** Names of a container's variables to remove. Those in `set.env` are merged with the others. */
+  readonly deleteVariables?: readonly string[]
   /** Keys whose pending changes are discarded. */
   readonly revert?: readonly string[]
   /** Allow a name that another guest has, or that is a number. */
@@ -167,7 +170,8 @@ export class ConfigService extends Service {
       })
     }
 
-    if (removals.length + Object.keys(set).length + Object.keys(request.secrets ?? {}).length === 0)
+    const named = [...removals, ...Object.keys({...set, ...request.secrets}), ...(request.deleteVariables ?? [])]
+    if (named.length === 0)
       return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --unset KEY or --revert KEY'})
     const keys = [...Object.keys(set), ...removals]
     const supported = checkNoRawLxcKey(type, keys)
@@ -192,7 +196,7 @@ export class ConfigService extends Service {
   }
 
   /**
-   * Like `plan`, for changes that depend on what was read. Fails like `checkVolumesKept`.
+   * Like `plan`, for changes that depend on what was read. Fails like `checkVolumesKept` and `keepOtherVariables`.
    * @returns a plan that fails with `digest-changed` if the configuration was changed in the meantime
    */
   planFor(reading: ConfigReading, request: ConfigRequest): ResultAsync<ConfigPlan, Failure> {
@@ -202,8 +206,10 @@ export class ConfigService extends Service {
     if (kept.isErr()) return errAsync(kept.error)
     const pending =
       (request.revert ?? []).length === 0 ? okAsync<PendingValue[], Failure>([]) : this.pending(reading.guest)
-    return pending
-      .andThen((waiting) => this.checkName(deltaOf(reading, request, waiting), request.allowDuplicate ?? false))
+    return ResultAsync.combine([keepOtherVariables(this.pve, guest, values, request), pending])
+      .andThen(([merged, waiting]) =>
+        this.checkName(deltaOf(reading, merged, waiting), request.allowDuplicate ?? false),
+      )
       .andThen((delta) => this.checkDeletedVolumes(delta))
       .map((delta) => this.withObjections(delta, request))
       .andThen((delta) => this.withRootChange(delta, request))
@@ -383,9 +389,10 @@ export class ConfigService extends Service {
     }
     const cloudInit = await this.aboutCloudInit(guest, changes, next, [...now.keys()])
     // The server may normalize a value so that nothing changes, e.g. tags that only differ in case.
+    // Variables are masked, so they cannot be compared again.
     const made = changes
-      .map(({key, before}) => difference(key, before, next(key)))
-      .filter(({key, before, after}) => isSecretKey(key) || !sameConfigValue(key, before, after))
+      .map((change) => (change.key === 'env' ? change : difference(change.key, change.before, next(change.key))))
+      .filter(({key, before, after}) => key === 'env' || isSecretKey(key) || !sameConfigValue(key, before, after))
     return ok({
       ...done,
       changed: made.length > 0,
@@ -415,11 +422,12 @@ export class ConfigService extends Service {
     return (await this.guests.status(guest)).unwrapOr('stopped') === 'stopped' ? {} : {pendingCloudInit: true}
   }
 
-  private async isApplied({reading, changes}: ConfigDelta): Promise<boolean> {
+  private async isApplied({reading, changes, update}: ConfigDelta): Promise<boolean> {
     if (changes.some(({after}) => after === MASK)) return false
+    const sent = ({key, after}: ConfigDifference) => (key === 'env' ? update[key]?.toString() : after)
     const now = await this.read(reading.guest)
     return now
-      .map(({values}) => changes.every(({key, after}) => sameConfigValue(key, values[key], after)))
+      .map(({values}) => changes.every((change) => sameConfigValue(change.key, values[change.key], sent(change))))
       .unwrapOr(false)
   }
 
@@ -516,6 +524,7 @@ function formatDifference({key, before, after}: ConfigDifference): string {
     const [line = '', ...rest] = plainValue(value).split('\n')
     return rest.length > 0 || line.length > 60 ? `${line.slice(0, 60)}…` : line
   }
+  if (key === 'env') return 'its variables changed'
   if (before === undefined) return `${key}: ${after === undefined ? '' : short(after)} is new`
   return after === undefined ? `${key} was removed` : `${key}: ${short(before)} -> ${short(after)}`
 }

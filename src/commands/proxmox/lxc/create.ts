@@ -6,6 +6,7 @@ import {setupScriptOf} from '../../../cli/create/setup-script.js'
 import {readUserData} from '../../../cli/create/user-data-flag.js'
 import {parseUserScript} from '../../../domain/guest-config/user-data.js'
 import {CONTAINERS} from '../../../services/create/container.js'
+import {withVariables} from '../../../cli/guest-config/variable-flags.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
@@ -41,6 +42,10 @@ The settings of a new guest come from these sources, highest priority first: fla
       command: '<%= config.bin %> <%= command.id %> web --oci docker.io/library/nginx:1.27',
     },
     {
+      description: 'Pass a password from your environment to an OCI image',
+      command: '<%= config.bin %> <%= command.id %> postgres --oci postgres:17 --env POSTGRES_PASSWORD',
+    },
+    {
       description: 'Clone a template container and wait for its IP address',
       command: '<%= config.bin %> <%= command.id %> web web-base --start --wait-for ip4',
     },
@@ -67,7 +72,15 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   async run(): Promise<GuestCreateOutput> {
     const {args, flags} = await this.parse(LxcCreate)
-    const request = await this.unwrap(readContainerCreate(args, flags, await this.settings(), this.input))
+    // The errors for a wrong name or template would print the value, which may be a password.
+    if ([args.name, args.template].some((word = '') => /^\w+=/.test(word) && !word.startsWith('vmid='))) {
+      this.fail('usage', 'unexpected KEY=VALUE argument', {
+        hint: 'Put --env before each variable, and --set before each option',
+      })
+    }
+
+    const set = await this.unwrap(withVariables(this, flags.set ?? [], flags))
+    const request = await this.unwrap(readContainerCreate(args, {...flags, set}, await this.settings(), this.input))
     const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))
     if (userData === undefined) return this.create(CONTAINERS, request, flags)
     const setupScript = await setupScriptOf(this, userData, this.environment)

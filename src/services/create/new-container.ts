@@ -15,7 +15,7 @@ import {failAsync, type Failure} from '../../domain/failure.js'
 import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
@@ -94,6 +94,14 @@ function placeContainer(
     const notes = isImplicit
       ? [`no storage has the template, so ${volume} will be downloaded (disable with --no-download)`]
       : []
+    const warnings: Prose[] = [...place.warnings, ...access.warnings]
+    if (source.kind === 'oci') {
+      if (!isMissing) warnings.push(storedImageWarning(source.reference, volume, node))
+      if ([setup.net, ...setup.nets].some((nic) => nic.get('ip6') === 'auto')) {
+        warnings.push('a container from an OCI image cannot start with ip6=auto. Use dhcp or a static address')
+      }
+    }
+
     return ok<PlacedGuest>({
       ...guest,
       ...place,
@@ -114,7 +122,7 @@ function placeContainer(
       parameters,
       rootOptions: containerRootOptions(setup),
       notes: [...notes, ...access.notes],
-      warnings: [...place.warnings, ...access.warnings],
+      warnings,
       native: (id) => [
         ...(isMissing ? [fetchLine(source, node, volume)] : []),
         ...nativeOptions('lxc', node, 'create', [id, volume], flags),
@@ -122,6 +130,17 @@ function placeContainer(
       ],
     })
   })
+}
+
+/** Any tag can move to a newer image, and Proxmox VE neither compares digests nor pulls over an existing file. */
+function storedImageWarning(reference: string, volume: string, node: string): Prose {
+  const [storage = ''] = volume.split(':')
+  const image = `oci:${reference}`
+  const pull = inSequence(
+    homelab`proxmox template delete ${volume} --node ${node} --yes`,
+    homelab`proxmox template download ${image} --node ${node} --storage ${storage}`,
+  )
+  return prose`reusing the stored image of ${reference}, which may be outdated. To pull it again for new containers: ${pull}`
 }
 
 /** The storages that the container would use on a node, or why it cannot run there. */

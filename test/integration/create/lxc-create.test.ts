@@ -230,7 +230,14 @@ for (const pveVersion of RELEASES) {
         reference: 'docker.io/library/nginx:1.27',
       })
       // The file is there by now.
-      expect((await create('web2', '--node', result.node, ...image.slice(1))).result).not.to.have.property('steps')
+      const second = (await create('web2', '--node', result.node, '--ip6', 'auto', ...image.slice(1))).result
+      expect(second).not.to.have.property('steps')
+      const [reused, slaac] = second.warnings
+      expect(slaac).to.contain('cannot start with ip6=auto')
+
+      const commands: string[] = reused.split('new containers: ')[1].split(' && ')
+      for (const command of commands) await cluster.run(command.split(' ').slice(1))
+      expect(cluster.requests.filter(({path}) => path.endsWith('/oci-registry-pull'))).to.have.length(2)
     })
   })
 }

@@ -11,6 +11,7 @@ import type {Hints} from './output/hints.js'
 import {render, type RenderOptions} from './output/render.js'
 import {reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
+import {redact} from '../domain/text/redact.js'
 import {terminalWidth} from './output/wrap.js'
 import {isOutputMerged, wantsColor, type Runtime} from './process/runtime.js'
 import type {Session} from './session.js'
@@ -115,11 +116,12 @@ export class Printer {
 
   #trace(error: unknown): void {
     if (!(error instanceof Error)) return
-    // oclif's message repeats the arguments, which may be variables with passwords.
-    if (error.constructor.name === 'UnexpectedArgsError') return
 
     const {cause} = error
     const causes = cause instanceof Error ? `\ncaused by: ${cause.stack ?? cause.message}` : ''
-    this.command.runtime.stderr.write(`${printableLines(`${error.stack ?? error.message}${causes}`)}\n`)
+    // The parser quotes the words that it rejects, and `NAME=VALUE` may contain a password.
+    const assignments = this.command.argv.filter((word) => word.includes('='))
+    const trace = redact(`${error.stack ?? error.message}${causes}`, assignments)
+    this.command.runtime.stderr.write(`${printableLines(trace)}\n`)
   }
 }

@@ -482,7 +482,8 @@ export class Engine {
           : [String(value)]
         : [],
     )
-    return [...this.#secrets, ...values]
+    // A server may quote a single variable of a container's `env`.
+    return [...this.#secrets, ...values.flatMap((value) => value.split('\0'))]
   }
 
   #debug(

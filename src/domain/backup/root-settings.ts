@@ -3,13 +3,17 @@ import {readDisk} from '../device/disks.js'
 import type {GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {naturalOrder} from '../text/natural-order.js'
+import {maskOption} from '../text/mask.js'
 
 type Values = Readonly<Record<string, string>>
 
 /** Stands for a container without `unprivileged: 1`, whose restore needs Sys.Modify on `/` since release 9. */
 export const PRIVILEGED = 'unprivileged: 0'
 
-/** Converts a configuration from the API to the form of a backup, in which each raw LXC option is a key. */
+/**
+ * Converts a configuration from the API to the form of a backup, in which each raw LXC option is a key.
+ * Variables are masked, as in `parseSavedConfig`.
+ */
 export function asSavedValues(config: Readonly<Record<string, unknown>>): Values {
   const {lxc, ...rest} = config
   const values = new Map(Object.entries(rest).map(([key, value]) => [key, String(value)]))
@@ -18,7 +22,7 @@ export function asSavedValues(config: Readonly<Record<string, unknown>>): Values
     values.set(key, values.has(key) ? `${values.get(key)}\n${value}` : value)
   }
 
-  return Object.fromEntries(values)
+  return Object.fromEntries([...values].map(([key, value]) => [key, maskOption(key, value)]))
 }
 
 /** Returns the disks of the node that a VM uses and its backup excludes. No restore attaches them, not even one by root. */

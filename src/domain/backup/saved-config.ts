@@ -1,6 +1,6 @@
 import {isSecretKey} from '../guest-config/keys.js'
-import {MASK} from '../guest-config/config.js'
 import type {GuestType} from '../guest.js'
+import {MASK, maskOption, maskVariableLines} from '../text/mask.js'
 
 /** The configuration of a guest in a backup. */
 export interface SavedConfig {
@@ -41,10 +41,10 @@ export function hasHiddenSettings(type: GuestType, text: string): boolean {
   return unparsed.some((line) => type !== 'qemu' || !/^\[special:(?:cloudinit|fleecing)\]$/.test(line))
 }
 
-/** Hides passwords, even though they are hashed. */
+/** Hides passwords, even though they are hashed, and the values of a container's variables. */
 export function maskSavedConfig(text: string): string {
-  return text.replaceAll(/^([A-Za-z][\w.-]*):.*$/gm, (line, key: string) =>
-    isSecretKey(key) ? `${key}: ${MASK}` : line,
+  return maskVariableLines(text).replaceAll(/(?<=^|\n)([A-Za-z][\w.-]*):[^\r\n]*/g, (line, key: string) =>
+    isSecretKey(key) ? `${key}: ${MASK}` : maskOption(key, line),
   )
 }
 

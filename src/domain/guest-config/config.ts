@@ -7,6 +7,7 @@ import {parseTags, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 import {parseSize} from '../text/size.js'
+import {MASK, maskOption} from '../text/mask.js'
 import {isServerKey} from './server-keys.js'
 import {differingVariables, splitVariables} from './variables.js'
 import {defined} from '../defined.js'
@@ -15,14 +16,22 @@ export type ConfigValue = boolean | number | string
 /** A configuration in readable form: flags as booleans, numbers as numbers, SSH keys in plain text. */
 export type ConfigValues = Readonly<Record<string, ConfigValue>>
 
-/** Replaces secrets, as in Proxmox VE's own output. */
-export const MASK = '**********'
-
 /** Keys in the reply to `GET …/config` that describe the configuration file, not the guest. */
 const FILE_METADATA_KEYS = new Set(['digest', 'snapstate', 'snaptime'])
 
-/** Parses the reply to `GET …/config`, without the keys that describe the file. */
+/** Parses the reply to `GET …/config` for output, without the keys that describe the file. */
 export function readConfig(type: GuestType, fields: Readonly<Record<string, unknown>>): ConfigValues {
+  const entries = Object.entries(readConfigWithSecrets(type, fields))
+  return Object.fromEntries(entries.map(([key, value]) => [key, shownValue(key, value)]))
+}
+
+/** Masks the values of a container's variables, and separates them by spaces. */
+export function shownValue<T extends ConfigValue | undefined>(key: string, value: T): T | string {
+  return typeof value === 'string' ? maskOption(key, value).replaceAll('\0', ' ') : value
+}
+
+/** Like `readConfig`, but with the values of a container's variables. Only `config show` may print the result. */
+export function readConfigWithSecrets(type: GuestType, fields: Readonly<Record<string, unknown>>): ConfigValues {
   const values: Record<string, ConfigValue> = {}
   for (const key of Object.keys(fields).sort(naturalOrder)) {
     const raw = fields[key]
@@ -120,7 +129,7 @@ export function difference(
   after: ConfigValue | undefined,
 ): ConfigDifference {
   if (key === 'env') return defined({key, before: maskVariables(before, after), after: maskVariables(after, before)})
-  return defined({key, before, after})
+  return defined({key, before: shownValue(key, before), after: shownValue(key, after)})
 }
 
 function maskVariables(env: ConfigValue | undefined, other: ConfigValue | undefined): string | undefined {

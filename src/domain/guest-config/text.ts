@@ -1,22 +1,22 @@
 import {err, ok, type Result} from 'neverthrow'
 import {isSecretKey} from './keys.js'
 import {fail, failure, type Failure} from '../failure.js'
-import {plainValue, type ConfigValues} from './config.js'
+import {plainValue, shownValue, type ConfigValues} from './config.js'
 import {oneLine} from '../text/lines.js'
 import {isServerKey} from './server-keys.js'
 
 const INDENT = '  '
 const LINE = /^([A-Za-z][\w-]*):(?:[ \t]+([^]*))?$/
 
-/** False for keys that are only shown. Raw LXC options can only be changed on the node. */
+/** False for keys that are only shown. Raw LXC options can only be changed on the node, and variables are masked. */
 export function isEditable(key: string): boolean {
-  return !isSecretKey(key) && !isServerKey(key) && key !== 'lxc'
+  return !isSecretKey(key) && !isServerKey(key) && key !== 'lxc' && key !== 'env'
 }
 
 /** A configuration as text for an editor: `key: value` lines, as in the file on the node. Further lines of a value are indented. */
 export function formatConfigText(values: ConfigValues, heading: readonly string[]): string {
   const lines = Object.entries(values).flatMap(([key, value]) => {
-    const [first = '', ...more] = plainValue(value).split('\n')
+    const [first = '', ...more] = plainValue(shownValue(key, value)).split('\n')
     const text =
       more.length === 0 ? [`${key}: ${first}`] : [`${key}:`, ...[first, ...more].map((line) => INDENT + line)]
     return isEditable(key) ? text : text.map((line) => `# ${line}`)
@@ -43,6 +43,10 @@ export function parseConfigText(text: string): Result<Readonly<Record<string, st
     const [, key, value] = LINE.exec(line) ?? []
     if (key === undefined)
       return err(wrongLine(index, 'is not "key: value"', 'Indent the lines of a long value by two spaces'))
+    if (key === 'env') {
+      return err(wrongLine(index, 'sets variables', 'Remove the line, and use "lxc set" with --env'))
+    }
+
     if (values.has(key)) return err(wrongLine(index, `repeats the key ${key}`, 'Leave one of them out'))
     block = value === undefined || value.trim() === '' ? [] : undefined
     values.set(key, block ?? [value?.trimEnd() ?? ''])

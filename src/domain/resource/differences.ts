@@ -1,4 +1,5 @@
 import {defined} from '../defined.js'
+import {difference, shownValue} from '../guest-config/config.js'
 import {dictionary} from '../dictionary.js'
 import {toDocument, type Format} from './format.js'
 import {hideInUrl} from './masks.js'
@@ -11,25 +12,35 @@ export function documentDifferences(before: Document, after: Document): Differen
   const later = new Map(leavesOf(after, ''))
   return [...new Set([...later.keys(), ...earlier.keys()])]
     .filter((key) => JSON.stringify(earlier.get(key)) !== JSON.stringify(later.get(key)))
-    .map((key) => ({key, ...defined({before: earlier.get(key), after: later.get(key)})}))
+    .map((key) => defined({key, before: shownLeaf(key, earlier.get(key)), after: shownLeaf(key, later.get(key))}))
+}
+
+/** Masks a container's variables, whose values can be in hand-written files and in the exports of old bundles. */
+function shownLeaf(path: string, value: FileValue | undefined): FileValue | undefined {
+  const shown = (item: FileValue) => (typeof item === 'string' ? shownValue(path.replace('options.', ''), item) : item)
+  if (value === undefined) return undefined
+  return Array.isArray(value) ? value.map(shown) : shown(value)
 }
 
 /** Describes changed settings with the keys and values of a file. */
 export function settingDifferences(
   format: Format,
-  keys: readonly string[],
+  changed: readonly string[],
   before: Settings,
   after: Settings,
 ): Difference[] {
+  const keys = changed.filter((key) => key !== 'env')
   const only = (settings: Settings, wanted: readonly string[]) =>
     toDocument(format, Object.fromEntries(Object.entries(settings).filter(([key]) => wanted.includes(key))))
   // Resource files omit some details, such as volume names. A change that affects only those details must still be
   // shown.
   const hidden = keys.filter((key) => documentDifferences(only(before, [key]), only(after, [key])).length === 0)
-  return [
+  const differences = [
     ...documentDifferences(only(before, keys), only(after, keys)),
     ...hidden.map((key) => ({key, ...defined({before: before[key], after: after[key]})})),
   ]
+  if (changed.includes('env')) differences.push(difference('env', before['env']?.toString(), after['env']?.toString()))
+  return differences
 }
 
 /** The keys of a new resource that are not settings, such as the template of a guest. The title already shows the required keys. */

@@ -4,7 +4,7 @@ import {formatPropertyString} from '../text/property-string.js'
 /** A value in the form that the API accepts. Only parameters of the type `array` are lists. */
 export type Value = string | readonly string[]
 
-/** The settings of one resource, by their names in the API. Never contains a secret. */
+/** The settings of one resource, by their names in the API. The only secret is a container's `env`, which `undo` needs. */
 export type Settings = Dictionary<Value>
 
 /** Changes to settings. `null` removes a setting, and a missing key leaves it alone. */

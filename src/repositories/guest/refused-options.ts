@@ -1,4 +1,4 @@
-import {MASK} from '../../domain/guest-config/config.js'
+import {MASK} from '../../domain/text/mask.js'
 import {Secret} from '../../domain/text/secret.js'
 
 import type {GuestOptions} from '../../domain/guest-config/options.js'

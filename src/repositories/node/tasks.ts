@@ -18,6 +18,7 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
+import {maskVariableLines} from '../../domain/text/mask.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 interface TaskStatus {
@@ -66,7 +67,8 @@ export class TaskRepository extends Repository<'serverTime'> {
       z.union([records, record]),
     ).map((reply) => {
       const rows = Array.isArray(reply) ? reply : [reply]
-      const lines = rows.map((row) => asText(row.t) ?? '')
+      // A restore logs the raw LXC lines that it skips.
+      const lines = rows.map((row) => maskVariableLines(asText(row.t) ?? ''))
       // For an empty log, Proxmox VE returns a single placeholder line.
       return lines.length === 1 && /^(?:no content$|unable to open file - )/.test(lines[0] ?? '') ? [] : lines
     })

@@ -20,10 +20,9 @@ import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {
   configDifferences,
   difference,
-  MASK,
   plainValue,
-  readConfig,
   readConfigValue,
+  readConfigWithSecrets,
   sameConfigValue,
   wireValue,
   type ConfigDifference,
@@ -49,12 +48,14 @@ import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
 import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {MASK} from '../../domain/text/mask.js'
 import {importWrites, PoolGuard} from '../storage/pool-guard.js'
 import {keepOtherVariables} from './variables.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
   readonly guest: Guest
+  /** Includes the values of a container's variables, which are secrets. */
   readonly values: ConfigValues
   /** Digest of the configuration file, which changes with every modification. */
   readonly digest?: string
@@ -134,7 +135,7 @@ export class ConfigService extends Service {
     return followingMigration(this.cluster, guest, (at) =>
       this.guests.config(at, view).map((fields) => ({
         guest: at,
-        values: readConfig(at.type, fields),
+        values: readConfigWithSecrets(at.type, fields),
         ...(typeof fields.digest === 'string' && {digest: fields.digest}),
         ...defined({origin: readOrigin(fields['description'], at.vmid)}),
       })),

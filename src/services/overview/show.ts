@@ -5,7 +5,7 @@ import {defined} from '../../domain/defined.js'
 import {disksOf, type GuestDisk} from '../../domain/device/disks.js'
 import {nicsOf, type GuestNic} from '../../domain/device/nics.js'
 import type {Failure} from '../../domain/failure.js'
-import {readConfig, readConfigValue, type ConfigValues} from '../../domain/guest-config/config.js'
+import {difference, readConfig, readConfigValue, type ConfigValues} from '../../domain/guest-config/config.js'
 import {pendingMark, settingKeys, type GuestSettings} from '../../domain/guest-config/pending.js'
 import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
 import {
@@ -152,14 +152,12 @@ function addressesOf(
 
 function pendingValues(type: GuestType, settings: GuestSettings): PendingValue[] {
   const keys = settingKeys(settings).filter((key) => pendingMark(settings, key) !== undefined)
-  return keys.sort(naturalOrder).map((key) =>
-    defined({
-      key,
-      value: readConfigValue(type, key, settings.now[key]),
-      pending: readConfigValue(type, key, settings.next[key]),
-      deleted: settings.next[key] === undefined,
-    }),
-  )
+  return keys.sort(naturalOrder).map((key) => {
+    const now = readConfigValue(type, key, settings.now[key])
+    const next = readConfigValue(type, key, settings.next[key])
+    const {after, before} = difference(key, now, next)
+    return defined({key, value: before, pending: after, deleted: next === undefined})
+  })
 }
 
 function ifQuick<T>(request: ResultAsync<T, Failure>): Promise<T | undefined> {

@@ -2,7 +2,7 @@ import {okAsync, ResultAsync, type Result} from 'neverthrow'
 import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, type Guest} from '../../domain/guest.js'
-import {readConfig, type ConfigValues} from '../../domain/guest-config/config.js'
+import {readConfig, readConfigWithSecrets, type ConfigValues} from '../../domain/guest-config/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -61,12 +61,12 @@ export class SnapshotService extends Service {
   show(listed: Guest, name: string): ResultAsync<SnapshotDetails, Failure> {
     return this.of(listed).andThen(({guest, set}) =>
       findSnapshotByName(guest, set, name).asyncAndThen((snapshot) =>
-        this.config(guest, name).map((config) => ({
+        this.config(guest, name).map((fields) => ({
           guest,
           snapshot,
           children: set.snapshots.filter(({parent}) => parent === name).map((child) => child.name),
           isParentOfCurrent: set.parent === name,
-          config,
+          config: readConfig(guest.type, fields),
         })),
       ),
     )
@@ -74,7 +74,7 @@ export class SnapshotService extends Service {
 
   /**
    * The configurations of two snapshots, or of one and the current state (`current`). Missing snapshots are reported before
-   * anything else is read.
+   * anything else is read. They include secrets, which `configDifferences` masks.
    */
   compare(listed: Guest, left: string, right: string): ResultAsync<readonly [ConfigValues, ConfigValues], Failure> {
     return this.of(listed).andThen(({guest, set}) =>
@@ -89,13 +89,14 @@ export class SnapshotService extends Service {
   }
 
   private comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
-    return this.config(guest, name).map((values) =>
-      Object.fromEntries(Object.entries(values).filter(([key]) => !SNAPSHOT_METADATA_KEYS.has(key))),
+    return this.config(guest, name).map((fields) =>
+      Object.fromEntries(
+        Object.entries(readConfigWithSecrets(guest.type, fields)).filter(([key]) => !SNAPSHOT_METADATA_KEYS.has(key)),
+      ),
     )
   }
 
-  private config(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
-    const read = name === CURRENT ? this.guests.config(guest) : this.snapshots.config(guest, name)
-    return read.map((fields) => readConfig(guest.type, fields))
+  private config(guest: Guest, name: string): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
+    return name === CURRENT ? this.guests.config(guest) : this.snapshots.config(guest, name)
   }
 }

@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {maskSavedConfig} from '../../../domain/backup/saved-config.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {resolveGuest} from '../../../services/lookup/guests.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
@@ -45,12 +46,11 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
       const newest = newestIntact(autopilot, primaryTarget(settings, service))?.id
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)
-        // Mask the cloud-init password hash in the saved guest configuration, because it is a secret. A restore gets
-        // the hash from the backup instead.
-        if (text.isOk())
-          known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
+        if (text.isOk()) known = {...known, volume: newest, savedConfig: text.value}
       }
 
+      // A restore gets the password hash and the variables from the backup instead.
+      known = {...known, savedConfig: maskSavedConfig(known.savedConfig)}
       BUNDLED_GUEST.set(state, service.name, known)
       const {volume: _, ...described} = known
       return described

@@ -1,6 +1,7 @@
 import {withoutOrigin} from '../../guest-config/origin.js'
 import type {GuestType} from '../../guest.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
+import {maskVariableLines} from '../../text/mask.js'
 import {isOn} from '../fields.js'
 import {splitList, type Value} from '../settings.js'
 import {canonicalSshKeys} from './cloud-init.js'
@@ -23,6 +24,7 @@ export function normalized(
 ): Value | undefined {
   if (value === undefined) return undefined
   const text = textOf(value)
+  if (key === 'lxc') return [value].flat().map(maskVariableLines)
   if (key === 'tags') return normalizedTags(text, parsePropertyString(tagStyle))
   if (key === 'description') return withoutOrigin(text)
   if (key === 'sshkeys') return canonicalSshKeys(text)

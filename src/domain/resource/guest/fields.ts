@@ -1,6 +1,7 @@
 import * as z from 'zod/mini'
 
 import type {Dictionary} from '../../dictionary.js'
+import {variableNames} from '../../guest-config/variables.js'
 import type {GuestType} from '../../guest.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {
@@ -108,6 +109,14 @@ const ROOTFS: Field = {
   toApi: (named, {rootfs}) => (isDocument(named) ? {rootfs: diskToApi('lxc', 'rootfs', named, rootfs)} : {}),
 }
 
+/** Files have only the names, because the values are secrets. */
+const VARIABLES: Field = {
+  schema: z.array(z.string()),
+  description: 'Names of the environment variables, as a reminder. Only "lxc set" changes the variables.',
+  toFile: (key, value) => (key === 'env' ? variableNames(value) : undefined),
+  toApi: (_names, {env}) => (env === undefined ? {} : {env}),
+}
+
 function commonFields(type: GuestType): Dictionary<Field> {
   return {
     name: settingField(
@@ -190,6 +199,7 @@ function containerFields(): Dictionary<Field> {
     ),
     dns: settingField('nameserver', listType(' '), "DNS servers to use instead of the node's."),
     searchDomain: settingField('searchdomain', TEXT, 'DNS search domain.'),
+    variables: VARIABLES,
   }
 }
 

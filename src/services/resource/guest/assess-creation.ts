@@ -18,7 +18,8 @@ import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
 import {privilegedRefusal} from '../../guest-config/as-root.js'
 import {isTrueWord} from '../../../domain/text/property-string.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {MASK} from '../../../domain/text/mask.js'
 
 /**
  * Checks the creation of a guest, and all settings that it gets afterwards.
@@ -32,7 +33,8 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     if (undoOf !== undefined || (!hasSource(document) && !emptyDisks)) return err(await withoutData(change, context))
     if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1'))
       return err(privilegedRefusal())
-    const warnings = change.settings['lxc'] === undefined ? [] : [rawLinesWarning(change, document['node'])]
+    const warnings = variableWarnings(change)
+    if (change.settings['lxc'] !== undefined) warnings.push(rawLinesWarning(change, document['node']))
     if (!hasSource(document)) {
       const node = yield* nodeForBlank(change, context)
       const isContainer = typeOf(change) === 'lxc'
@@ -74,6 +76,21 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       notes: [`on ${preview.node}: ${creationSteps}`, ...(preview.notes ?? [])],
     })
   })
+}
+
+/** Warns that a new container does not get the variables that its file names. */
+export function variableWarnings({desired, id, settings}: Change): Prose[] {
+  const {variables} = desired.document
+  const warnings: Prose[] = []
+  if (Array.isArray(variables) && variables.length > 0) {
+    const command = homelab`proxmox lxc set ${id} --env-from FILE`
+    warnings.push(
+      prose`files have no values, so these variables will be missing or have their defaults: ${variables.join(', ')}. Set them: ${command}`,
+    )
+  }
+
+  if (String(settings['lxc']).includes(MASK)) warnings.push('the values of the variables in options.lxc are missing')
+  return warnings
 }
 
 /** Explains how to add the raw `lxc.*` lines, which the API cannot write. */

@@ -116,9 +116,18 @@ function settingRefusals(change: Change, state: GuestState, {isRoot, isUndo, rea
   return [
     ...diskChanges(change, state).flatMap((disk) => diskRefusal(disk, state, isUndo) ?? []),
     ...impossible(change, state),
+    ...(isUndo ? [] : variableRefusals(change, state)),
     ...invalid(change, state, reader),
     ...(isRoot ? [] : rootOnly(change, state)),
   ]
+}
+
+/** `options.env` would replace all variables, including PATH and those that the login cannot read. */
+function variableRefusals({keys}: Change, {guest}: GuestState): Refusal[] {
+  if (guest.type !== 'lxc' || !keys.includes('env')) return []
+
+  const hint = prose`Remove it, and run: ${homelab`proxmox lxc set GUEST --env-from FILE`}`
+  return [{key: 'env', failure: failure('refused', 'files cannot change variables, because they are secrets', {hint})}]
 }
 
 /** Assesses the inverse change, and describes the parts that `undo` would refuse with the same login. */

@@ -17,7 +17,7 @@ import type {Settings} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {GuestFinishService} from '../../create/finish.js'
 import type {Assessment, PlanContext, ResourceKind, WriteContext} from '../kind.js'
-import {assessCreation, rawLinesWarning} from './assess-creation.js'
+import {assessCreation, rawLinesWarning, variableWarnings} from './assess-creation.js'
 import {createBlank, withoutAdditions} from './blank.js'
 import {createFromSource, resumeFromSource} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
@@ -104,6 +104,7 @@ function assess(kind: ResourceKind, change: Change, context: PlanContext): Resul
       warnings: [
         ...(update.warnings ?? []),
         ...warnings,
+        ...(change.isUnfinished ? variableWarnings(change) : []),
         ...(lacksRawLines ? [rawLinesWarning(change, guest.node)] : []),
       ],
     })

@@ -15,6 +15,7 @@ import type {Desired, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Comparer, Listing} from '../kind.js'
+import {maskVariableLines} from '../../../domain/text/mask.js'
 import {findGuest, guestIndex} from './lookup.js'
 
 export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`
@@ -30,7 +31,7 @@ export function readState(reader: ClusterReader, guest: Guest): ResultAsync<Gues
     const rows = guest.status === 'stopped' ? [] : yield* reader.rows(`${guestPath(guest)}/pending`)
     const waiting = rows.filter((row) => row['pending'] !== undefined || Number(row['delete']) > 0)
     const lines = Array.isArray(lxc) ? lxc.map((pair) => [pair].flat().join(': ').trimEnd()) : []
-    const config = settingsFrom({...answer, lxc: lines}, () => true)
+    const config = settingsFrom({...answer, lxc: lines.map(maskVariableLines)}, () => true)
     const inEffect = waiting.map(({key, value}) => [String(key), value === undefined ? null : String(value)] as const)
     const described = {
       // An existing container without `unprivileged` is privileged, although new containers default to unprivileged.
@@ -118,7 +119,9 @@ export function guestComparer(reader: ClusterReader, type: GuestType): ResultAsy
       .orElse((cause) => (cause.kind === 'permission' ? ok(dictionary({})) : err(cause)))
       .map((options): Comparer => {
         const tagStyle = textOf(settingsFrom(options, (key) => key === 'tag-style')['tag-style'])
-        return (key, value) => parameters.canonical(key, normalized(type, key, value, tagStyle))
+        // White space in a variable counts.
+        return (key, value) =>
+          key === 'env' ? textOf(value) : parameters.canonical(key, normalized(type, key, value, tagStyle))
       })
   )
 }

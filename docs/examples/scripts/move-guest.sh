@@ -47,7 +47,7 @@ mounts=$(old "$kind" config show "$vmid" --jq '
 options=$(old "$kind" config show "$vmid" --jq '
   .config | [
     (keys[] | select(test("^(args|hookscript|(dev|hostpci|parallel|usb)[0-9]+)$"))),
-    (to_entries[] | select(.value | tostring | test("^(file=)?/")) | .key),
+    (del(.entrypoint) | to_entries[] | select(.value | tostring | test("^(file=)?/")) | .key),
     (select(.features // "" | test("^((nesting|keyctl)=[01],?)*$") | not) | "features"),
     (select(.rootfs and .unprivileged != true) | "privileged")
   ] | unique | join(", ")')

@@ -6,6 +6,7 @@ import {parsePropertyString} from '../text/property-string.js'
 import type {RestoreKind, RestorePlan} from './restore-plan.js'
 import {asSavedValues} from './root-settings.js'
 import {isGenerated} from '../guest-config/server-keys.js'
+import {VARIABLE_KEY} from '../raw-lxc-keys.js'
 
 /** A setting whose restored value differs from the backup. An absent value means that the setting is not set. */
 export interface Difference {
@@ -32,7 +33,7 @@ export function restoreDifferences(
     leftOut.some((mount) => mount.key === key) ||
     (Object.hasOwn(parameters, key) && !isDiskKey(type, key)) ||
     (kind === 'copy' && /^(?:smbios1|net\d+)$/.test(key))
-  const [before, after] = [new Map(Object.entries(saved.values)), new Map(Object.entries(restored))]
+  const [before, after] = [withVariableNames(saved.values), withVariableNames(restored)]
   return [...new Set([...before.keys(), ...after.keys()])]
     .filter((key) => !isGenerated(key) && !isIntended(key))
     .filter((key) => canonical(type, key, before.get(key)) !== canonical(type, key, after.get(key)))
@@ -50,9 +51,20 @@ export function differenceText({key, restored, saved}: Difference): string {
   return was === undefined ? `${key} is not in the backup, but is now ${now}` : `${key} was ${was}, but is now ${now}`
 }
 
+/** Reduces the variables to their names under `env`, because the values are secrets. */
+function withVariableNames(values: Readonly<Record<string, string>>): Map<string, string> {
+  const {env = '', [VARIABLE_KEY]: lines = '', ...others} = values
+  const variables = [...env.split('\0'), ...lines.split('\n')].filter((variable) => variable.includes('='))
+  const names = new Set(variables.map((variable) => variable.slice(0, variable.indexOf('='))))
+
+  const settings = new Map(Object.entries(others))
+  if (names.size > 0) settings.set('env', [...names].sort().join(', '))
+  return settings
+}
+
 function canonical(type: GuestType, key: string, value: string | undefined): string | undefined {
   if (key === 'tags') return [...new Set(value?.toLowerCase().match(/[^\s,;]+/g))].sort().join(';')
-  if (value === undefined || key.startsWith('lxc.')) return value
+  if (value === undefined || key === 'env' || key.startsWith('lxc.')) return value
   if (isSecretKey(key)) return 'set'
   if (!isDiskKey(type, key)) return JSON.stringify([...parsePropertyString(value.trim())].sort())
   const {kind, mountPath, options, storage, volume} = readDisk(type, key, value)

@@ -14,6 +14,7 @@ import {homelab, prose, runOn} from '../text/advice.js'
 import {GIB, MIB} from '../units.js'
 import {passedThroughDisks} from './root-settings.js'
 import type {SavedConfig} from './saved-config.js'
+import {isRiskyRawKey} from '../raw-lxc-keys.js'
 
 const STANDARD_MTU = 1500
 
@@ -95,6 +96,13 @@ export function planRestore(
     return fail('usage', `cannot set ${forbidden}: disks come from the backup`, {
       hint: 'Choose their storage with --storage, and change them afterwards',
       details: {field: forbidden},
+    })
+  }
+
+  if ('env' in request.options) {
+    return fail('usage', 'cannot set env: variables come from the backup', {
+      hint: prose`Change them afterwards: ${homelab`proxmox lxc set GUEST --env NAME`}`,
+      details: {field: 'env'},
     })
   }
 
@@ -331,12 +339,11 @@ function nicsOf(
 
 /** Warns about hardware and addresses that the original and the restored guest cannot use at the same time. */
 function shared(type: GuestType, {values}: SavedConfig): string[] {
-  const pattern =
-    type === 'qemu' ? /^(?:hookscript|hostpci\d+|virtiofs\d+|parallel\d+)$/ : /^(?:hookscript|dev\d+|lxc\..*)$/
+  const pattern = type === 'qemu' ? /^(?:hookscript|hostpci\d+|virtiofs\d+|parallel\d+)$/ : /^(?:hookscript|dev\d+)$/
   const device = (key: string, value: string): boolean =>
     (/^usb\d+$/.test(key) && !/^(?:host=)?spice/.test(value)) || (/^serial\d+$/.test(key) && value !== 'socket')
   return Object.entries(values)
-    .filter(([key, value]) => pattern.test(key) || (type === 'qemu' && device(key, value)))
+    .filter(([key, value]) => pattern.test(key) || isRiskyRawKey(key) || (type === 'qemu' && device(key, value)))
     .map(
       ([key, value]) => `the copy shares ${key} (${value.split('\n')[0]}) with the original: remove it before both run`,
     )

@@ -4,6 +4,7 @@ import type {GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {maskOption} from '../text/mask.js'
+import {VARIABLE_KEY, withoutHarmlessLines} from '../raw-lxc-keys.js'
 
 type Values = Readonly<Record<string, string>>
 
@@ -46,7 +47,7 @@ export function rootSettings(type: GuestType, values: Values): string[] {
   }
 
   const keys = Object.keys(values).filter(
-    (key) => key.startsWith('lxc.') || hostPath(key, values[key] ?? '') !== undefined,
+    (key) => (key.startsWith('lxc.') && key !== VARIABLE_KEY) || hostPath(key, values[key] ?? '') !== undefined,
   )
   return [...linesOf(values, keys), ...(values['unprivileged'] === '1' ? [] : [PRIVILEGED])]
 }
@@ -73,8 +74,10 @@ export function virtualPorts(values: Values, unwanted: readonly string[]): Value
  */
 export function nodeAccess(type: GuestType, values: Values): string[] {
   const pattern = /^(?:args|hookscript|features|(?:dev|parallel|virtiofs)\d+)$/
-  const keys = Object.keys(values).filter((key) => pattern.test(key) || /^(?:file=)?\//.test(values[key] ?? ''))
-  return [...new Set([...rootSettings(type, values), ...linesOf(values, keys)])]
+  // An entry point is a path inside the container.
+  const isNodePath = (key: string): boolean => key !== 'entrypoint' && /^(?:file=)?\//.test(values[key] ?? '')
+  const keys = Object.keys(values).filter((key) => pattern.test(key) || isNodePath(key))
+  return withoutHarmlessLines([...new Set([...rootSettings(type, values), ...linesOf(values, keys)])])
 }
 
 /** Like `nodeAccess`, but without the two features that most containers have, which give no access to the node. */

@@ -32,6 +32,11 @@ export function parseSavedConfig(text: string): SavedConfig {
   return {values: rest, ...(description !== undefined && description !== '' && {description})}
 }
 
+/** True if a container's setting continues after a carriage return, where LXC starts a new option and Proxmox VE does not. */
+export function hasSplitSetting(text: string): boolean {
+  return text.split('\n').some((line) => !line.startsWith('#') && line.trimEnd().includes('\r'))
+}
+
 /**
  * True if a configuration has lines that vzdump does not write, such as `[PENDING]` or `lxc.hook.start = …`.
  * `parseSavedConfig` skips them, but Proxmox VE may apply them.

@@ -6,6 +6,7 @@ import {formatPropertyString, parsePropertyString} from '../text/property-string
 import {configKind} from '../guest-config/keys.js'
 import {isServerKey} from '../guest-config/server-keys.js'
 import {isoDrives} from './adapt.js'
+import {HARMLESS_RAW_KEYS, isRiskyRawKey} from '../raw-lxc-keys.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -19,7 +20,7 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|meta|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
- * The UID mapping is the only `lxc.*` option that restore tests keep. A restore as root sets file owners according to
+ * Restore tests keep the UID mapping besides the harmless raw options. A restore as root sets file owners according to
  * this mapping, so the container needs it to access its files (see `create_vm` in pve-container).
  */
 const ID_MAP = 'lxc.idmap'
@@ -51,7 +52,7 @@ export function isPassthrough(type: GuestType, key: string, value = ''): boolean
   // show whether the guest has booted.
   if (/^serial\d+$/.test(key) && value === 'socket') return false
   if (isTunDevice(type, key, value)) return false
-  if (key.startsWith('lxc.')) return key !== ID_MAP
+  if (isRiskyRawKey(key)) return key !== ID_MAP
   if (DISK[type].test(key)) return key !== 'rootfs' && /^(?:\/|cdrom$)/.test(readDisk(type, key, value).volume)
   return type === 'qemu'
     ? /^(?:args|hookscript|hostpci\d+|ivshmem|parallel\d+|serial\d+|usb\d+|virtiofs\d+)$/.test(key)
@@ -129,7 +130,9 @@ function isLinkUp(nic: string): boolean {
 
 function connection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
   if (/^net\d+$/.test(key)) return isLinkUp(text) ? `${key} is connected to a network` : undefined
-  if (key === ID_MAP || isTunDevice(type, key, text)) return undefined
+  // LXC reads the rest of such a value as another option.
+  if (type === 'lxc' && key !== 'description' && text.includes('\r')) return `${key} contains a carriage return`
+  if (key === ID_MAP || HARMLESS_RAW_KEYS.includes(key) || isTunDevice(type, key, text)) return undefined
   if (DISK[type].test(key)) return diskConnection(type, vmid, key, text)
   if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `${key} is ${text}`
   if (key === 'lock') return `${key} is ${text}`

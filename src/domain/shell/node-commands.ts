@@ -1,3 +1,4 @@
+import {HARMLESS_RAW_KEYS, INIT_KEYS, INIT_VALUE} from '../raw-lxc-keys.js'
 import {namedScript} from './script-name.js'
 
 /** The guests and storages to which an operation may be applied, as regular expressions. */
@@ -57,6 +58,14 @@ const FILTER_WORDS = [archive, oneOf('from|prefix-checksum|gzip|lzop|zstd'), one
 const QUIET = sh('"$@" >/dev/null')
 const PRINT_IF_PRESENT = sh('cat "$1" 2>/dev/null || test ! -e "$1"')
 const PASSTHROUGH = String.raw`(?:(?:args|hookscript|ivshmem|(?:dev|hostpci|ide|mp|parallel|sata|scsi|serial|usb|virtio|virtiofs)\d+),?)+`
+
+const keyPattern = (key: string): string => key.replaceAll('.', '[.]')
+const KEEP_LXC_LINES = ['lxc.idmap', ...HARMLESS_RAW_KEYS].map((key) => `/^${keyPattern(key)}:/b;`).join('')
+/**
+ * Appends pairs of key and value to the config of container `$1`. The path names its node `$2`, so that a wrong SSH
+ * address does not change a container of another server.
+ */
+export const ADD_LXC_LINES = String.raw`file="/etc/pve/nodes/$2/lxc/$1.conf"; shift 2; test -f "$file" && printf "%s: %s\n" "$@" >>"$file"`
 
 /** Prints the SHA-256 of the volume `$1`, and then `executable` if it is. Prints nothing if it does not exist. */
 export const INSPECT_SNIPPET = `file=$(pvesm path "$1") || exit
@@ -148,12 +157,11 @@ export const NODE_OPERATIONS = {
   runInContainer: {words: ['pct', 'exec', vmid, '--'], rest: 'any'},
   // Neither the API nor pct can change raw LXC lines.
   removeLxcLines: {
-    words: [
-      'sed',
-      '-i',
-      String.raw`/^lxc\.idmap/b;/^lxc\./d`,
-      ({vmids}) => String.raw`/etc/pve/lxc/(?:${vmids})\.conf`,
-    ],
+    words: ['sed', '-i', `${KEEP_LXC_LINES}/^lxc[.]/d`, ({vmids}) => String.raw`/etc/pve/lxc/(?:${vmids})\.conf`],
+  },
+  addInitOptions: {
+    words: [...sh(ADD_LXC_LINES), vmid, oneOf(String.raw`[\w-]+`)],
+    rest: INIT_KEYS.map((key) => [keyPattern(key), INIT_VALUE] as const),
   },
   removePassthrough: {words: [oneOf('qm|pct'), 'set', vmid, '--delete', oneOf(PASSTHROUGH)]},
 
@@ -209,4 +217,9 @@ export function nodeCommand(name: NodeOperationName, ...values: readonly (number
   const remaining = values.map(String)
   const words = NODE_OPERATIONS[name].words.map((word) => (typeof word === 'string' ? word : (remaining.shift() ?? '')))
   return [...words, ...remaining] as readonly string[] as NodeCommand
+}
+
+/** True if `nodeCommand` has built the command for this operation. */
+export function isOperation(name: NodeOperationName, command: readonly string[]): boolean {
+  return NODE_OPERATIONS[name].words.every((word, index) => typeof word !== 'string' || word === command[index])
 }

@@ -82,6 +82,8 @@ export class Trial extends Service {
   readonly warnings: Prose[] = []
   /** The unknown keys that were removed from the test guest. */
   readonly removed: string[] = []
+  /** The options of its image that a test container may need to boot, and did not get. */
+  private missingKeys: readonly string[] = []
 
   constructor(
     pve: Pve,
@@ -130,11 +132,7 @@ export class Trial extends Service {
 
   private async restore(options: WaitOptions): Promise<Result<Guest, Failure>> {
     const startedMs = this.clock.now()
-    const onWarning = (text: Prose): void => {
-      // The result already lists the raw LXC options as removed.
-      if (!String(text).includes('skipping custom lxc options')) this.warnings.push(text)
-    }
-    const restored = await this.plan.restore({...options, onWarning})
+    const restored = await this.plan.restore({...options, onWarning: (text) => this.warnings.push(text)})
     if (restored.isOk()) {
       this.observed.restore = 'full'
       this.observed.restoreSeconds = this.secondsSince(startedMs)
@@ -145,6 +143,14 @@ export class Trial extends Service {
 
   private async bootAndCheck(guest: Guest): Promise<Verdict> {
     const {observed, options, testGuests} = this
+    const missing = await testGuests.addInitOptions(guest, this.plan.prepared.plan.saved)
+    if (missing.isErr()) return {...verdictOf(missing.error), result: 'skipped'}
+    if (missing.value !== undefined) {
+      const {keys, reason} = missing.value
+      this.warnings.push(`the test guest lacks ${keys.join(', ')}: ${reason}`)
+      this.missingKeys = keys.filter((key) => key !== 'lxc.signal.halt')
+    }
+
     const isolated = await testGuests.isolate(guest)
     if (isolated.isErr()) return {...verdictOf(isolated.error), result: 'skipped'}
     this.removed.push(...isolated.value.removed)
@@ -154,7 +160,12 @@ export class Trial extends Service {
 
     const startedMs = this.clock.now()
     const started = await testGuests.start(guest)
-    if (started.isErr()) return verdictOf(started.error)
+    if (started.isErr()) {
+      const verdict = verdictOf(started.error)
+      // A relative entry point cannot start outside its working directory.
+      return verdict.result === 'failed' && this.missingKeys.length > 0 ? this.bootFailure(verdict.reason) : verdict
+    }
+
     const limit = formatDuration(options.bootTimeoutMs / 1000)
     options.waitOptions.onStep?.({text: `boot of ${guestLabel(guest)} (up to ${limit})`})
     const boot = await testGuests.watch(guest, options.waitOptions.signal, options.bootTimeoutMs, {
@@ -207,7 +218,7 @@ export class Trial extends Service {
 
   /** A NAS does not boot without its disks, however good its backup is. */
   private bootFailure(reason: string): Verdict {
-    const {lacks} = this.plan
+    const lacks = [...this.plan.lacks, ...this.missingKeys]
     if (lacks.length === 0) return {result: 'failed', reason}
     return {result: 'unconfirmed', reason: `${reason} (the test guest lacks ${lacks.join(', ')})`}
   }

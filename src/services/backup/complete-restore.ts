@@ -5,12 +5,15 @@ import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {prose, runOn, sentences, type Prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {PreparedRestore} from './restore-request.js'
+import {addInitOptions, type MissingInitOptions} from './init-options.js'
 import {setArgv} from '../node/node-shell.js'
 import {PoolGuard} from '../storage/pool-guard.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
+import {restoreDifferences, type Difference} from '../../domain/backup/differences.js'
 
 const EMPTY_DRIVE = 'none,media=cdrom'
 
@@ -28,11 +31,14 @@ export class RestoreCompletion extends Service {
     options: WaitOptions,
   ): ResultAsync<{readonly config: Readonly<Record<string, unknown>>; readonly warnings: Prose[]}, Failure> {
     const {attach, moves, saved} = prepared.plan
+    const {isIsolatedLater, ssh} = prepared.request
     const {configs, guests, pve} = this
     const set = (changes: Record<string, string>) => this.set(prepared, guest, changes)
     return safeTry(async function* () {
+      // A test guest gets them once it has its tags, which the SSH key of a deployed autopilot requires.
+      const missing = isIsolatedLater ? undefined : yield* addInitOptions(pve, ssh, guest, saved)
       const config = yield* guests.config(guest)
-      const warnings: Prose[] = []
+      const warnings = missing === undefined ? [] : [missingWarning(guest, missing)]
       const unwanted = (prepared.request.recovery?.without ?? []).filter((key) => key !== 'lxc' && key in config)
       const detached = Object.entries(attach).filter(([key]) => !(key in config))
       const loaded = (prepared.drivesToEject ?? []).filter((key) => config[key] !== EMPTY_DRIVE)
@@ -73,6 +79,22 @@ export class RestoreCompletion extends Service {
     })
   }
 
+  /** Compares a restored guest with its backup. Variables that the login cannot read do not count as missing. */
+  async differences(
+    {kind, plan}: PreparedRestore,
+    {type, vmid}: Guest,
+    config: Readonly<Record<string, unknown>>,
+  ): Promise<Difference[]> {
+    const all = restoreDifferences(type, kind, plan, config)
+    const others = all.filter(({key}) => key !== 'env')
+    if ('env' in config || others.length === all.length) return all
+
+    const path = `/vms/${vmid}`
+    const permissions = await this.pve.repository(AccessRepository).permissions(path)
+    const isHidden = permissions.isOk() && !Object.hasOwn(permissions.value[path] ?? {}, 'VM.Config.Options')
+    return isHidden ? others : all
+  }
+
   private async set(
     {request, route}: PreparedRestore,
     guest: Guest,
@@ -87,4 +109,10 @@ export class RestoreCompletion extends Service {
       ? []
       : [prose`${changed.error.message}. To retry it, run on ${guest.node}: ${runOn('node', guest.node)`${words}`}`]
   }
+}
+
+function missingWarning(guest: Guest, {command, keys, reason}: MissingInitOptions): Prose {
+  const warning = `${guestLabel(guest)} lacks ${keys.join(', ')}: ${reason}`
+  if (command === undefined) return warning
+  return prose`${warning}. Run this on ${guest.node}, then restart the container: ${runOn('node', guest.node)`${command}`}`
 }

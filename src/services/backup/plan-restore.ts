@@ -16,7 +16,12 @@ import {startMemory} from '../../domain/placement/facts.js'
 import {missing} from '../../domain/placement/new-guest.js'
 import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
-import {hasHiddenSettings, parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
+import {
+  hasHiddenSettings,
+  hasSplitSetting,
+  parseSavedConfig,
+  type SavedConfig,
+} from '../../domain/backup/saved-config.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -68,6 +73,10 @@ export class RestorePreparation extends Service {
       if (unknown !== undefined) return err(unknown)
       const text = yield* this.#backups.config(backup.node, backup.volume)
       if (backup.uploaded && hasHiddenSettings(type, text)) return err(editedUpload(backup))
+      if (type === 'lxc' && hasSplitSetting(text)) {
+        return fail('refused', `${backup.volume} may be forged: one of its settings contains a carriage return`)
+      }
+
       const saved = parseSavedConfig(text)
       const wanted = {...saved, values: withoutKeys(saved.values, request.recovery?.without ?? [])}
       const planned = yield* planRestore(

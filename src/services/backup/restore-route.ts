@@ -16,6 +16,7 @@ import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-conf
 import {failure, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {joinProse, inSequence, prose, runOn, type Advice} from '../../domain/text/advice.js'
+import {isRiskyRawKey, withoutHarmlessLines} from '../../domain/raw-lxc-keys.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -54,7 +55,7 @@ interface RouteOptions {
   readonly vmid?: number
   /** Further parameters of the restore request. They replace saved settings. */
   readonly parameters?: Parameters
-  /** Keys that are removed after the restore. `lxc` stands for all raw LXC options. */
+  /** Keys that are removed after the restore. `lxc` stands for all risky raw LXC options. */
   readonly without?: readonly string[]
 }
 
@@ -90,7 +91,8 @@ export function restoreRoute(
   const removed = rootDeletions(type, {...values, ...virtualPorts(values, without)}, without)
   const lines = [...rootSettings(type, kept), ...removed.map((key) => `${key}: ${values[key]}`)]
   return safeTry(async function* () {
-    const needs = yield* settingsNeedingRoot(pve, lines)
+    // Harmless options are added afterwards, because a restore as root would accept every other key of the archive too.
+    const needs = yield* settingsNeedingRoot(pve, withoutHarmlessLines(lines))
     const id = vmid ?? 'VMID'
     const disks = type === 'qemu' ? passedThroughDisks(kept) : {}
     const changes = {...disks, ...(removed.length > 0 && {delete: removed.join(',')})}
@@ -146,9 +148,9 @@ export async function rootObstacle(
   return seesTasks ? undefined : {reason: `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`}
 }
 
-/** Returns the values without some keys. `lxc` stands for all raw LXC options. */
+/** Returns the values without some keys. `lxc` stands for all risky raw LXC options. */
 export function withoutKeys(values: SavedConfig['values'], keys: readonly string[]): SavedConfig['values'] {
-  const isDropped = (key: string): boolean => keys.includes(key) || (key.startsWith('lxc.') && keys.includes('lxc'))
+  const isDropped = (key: string): boolean => keys.includes(key) || (isRiskyRawKey(key) && keys.includes('lxc'))
   return Object.fromEntries(Object.entries(values).filter(([key]) => !isDropped(key)))
 }
 

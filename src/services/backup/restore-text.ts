@@ -4,6 +4,7 @@ import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {formatTimeWithZone} from '../../domain/time/format.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {settingNames} from '../../domain/backup/root-settings.js'
+import {INIT_KEYS} from '../../domain/raw-lxc-keys.js'
 import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
@@ -29,6 +30,7 @@ export function restoreSteps(prepared: PreparedRestore): string {
           `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
         ]),
     ...(route.via === 'ssh' ? rootSteps(node, route.nodeAccess) : accessSteps(prepared)),
+    ...initSteps(prepared),
     ...Object.keys(plan.attach).map((key) => `attach ${key} again`),
     ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
     ...(start ? ['start the guest'] : []),
@@ -59,6 +61,12 @@ export function stopStep(guest: Guest): string {
 export function rootSteps(node: string, settings: readonly string[]): string[] {
   const heading = `run the restore as root over SSH; these settings from the backup give the guest access to ${node}:`
   return [heading, ...settings.map((line) => `  ${line}`)]
+}
+
+function initSteps({node, plan, route}: PreparedRestore): string[] {
+  const keys = INIT_KEYS.filter((key) => key in plan.saved.values)
+  if (keys.length === 0 || route.via === 'ssh') return []
+  return [`keep ${keys.join(', ')}, if the login is root@pam or SSH to ${node} works`]
 }
 
 function accessSteps({node, nodeAccess}: PreparedRestore): string[] {

@@ -2,7 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
-import {restoreDifferences, type Difference} from '../../domain/backup/differences.js'
+import type {Difference} from '../../domain/backup/differences.js'
 
 import type {Backup} from '../../domain/backup/backup.js'
 import type {LeftOutMount, RestoreKind, RestorePlan} from '../../domain/backup/restore-plan.js'
@@ -40,6 +40,8 @@ import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {restoreWrites} from './restore-space.js'
 import type {BackupMade} from './verify.js'
+
+const SKIPPED_OPTIONS = 'skipping custom lxc options'
 
 export interface RestoredGuest extends GuestOnNode {
   readonly name: string
@@ -106,7 +108,7 @@ export class BackupRestoreService extends Service {
         },
         destructive: target !== undefined,
         warnings,
-        apply: (options) => new ResultAsync(this.apply(prepared, options)),
+        apply: (options) => new ResultAsync(this.apply(prepared, hidingSkippedOptions(options))),
       })
       return {...restore, prepared}
     })
@@ -339,14 +341,15 @@ export class BackupRestoreService extends Service {
   ): Promise<Result<RestoredGuest, Failure>> {
     const {backup, kind, node, placement, plan, type} = prepared
     const guest: Guest = {vmid, name: plan.name, type, node, status: 'stopped', template: false, tags: []}
-    const read = await this.pve.service(RestoreCompletion).complete(prepared, guest, waitOptions)
+    const completion = this.pve.service(RestoreCompletion)
+    const read = await completion.complete(prepared, guest, waitOptions)
     if (read.isErr()) {
       const failed = {...read.error, upid: task.upid}
       return err(start && canStart(prepared) ? withStartHint(failed, guest) : failed)
     }
 
     const {config} = read.value
-    const differences = restoreDifferences(type, kind, plan, config)
+    const differences = await completion.differences(prepared, guest, config)
     const invalidRules = prepared.request.isIsolatedLater === true ? [] : await invalidRuleWarnings(this.pve, guest)
     const found = [...read.value.warnings, ...invalidRules]
     const warnings = [...prepared.warnings, ...found]
@@ -395,7 +398,7 @@ export class BackupRestoreService extends Service {
       kind,
       source: {volume: backup.volume, time: backup.time},
       ...defined({placement}),
-      task,
+      task: settledTask(task, differences),
       ...defined({
         unpluggedNics: unlessEmpty(plan.unplugged),
         leftOutMounts: unlessEmpty(plan.leftOut),
@@ -405,6 +408,22 @@ export class BackupRestoreService extends Service {
       }),
     })
   }
+}
+
+/** Hides the server's warning about raw options. Some are added afterwards, and the result names the others. */
+function hidingSkippedOptions(options: WaitOptions): WaitOptions {
+  const onWarning = (warning: Prose): void => {
+    if (!String(warning).includes(SKIPPED_OPTIONS)) options.onWarning?.(warning)
+  }
+
+  return {...options, onWarning}
+}
+
+/** A task counts as ok if it has only warned about raw options, and the container has them by now. */
+function settledTask(task: TaskReport, differences: readonly Difference[]): TaskReport {
+  const {warnings, ...report} = task
+  const isSettled = differences.length === 0 && warnings?.every((warning) => warning.includes(SKIPPED_OPTIONS))
+  return isSettled ? {...report, outcome: 'ok'} : task
 }
 
 /** False if the restore task starts the guest itself, or if a restore test must isolate it first. */

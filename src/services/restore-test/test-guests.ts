@@ -1,7 +1,7 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
-import {parseSavedConfig} from '../../domain/backup/saved-config.js'
+import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure, warnOnFailure} from '../../domain/minor-failure.js'
@@ -23,6 +23,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
+import {addInitOptions, type MissingInitOptions} from '../backup/init-options.js'
 import {isRootLogin} from '../node/node-shell.js'
 import {PowerService} from '../guest/power.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -228,6 +229,11 @@ export class TestGuests extends Service {
       .find(volume, places)
       .andThen((backup) => this.pve.repository(BackupRepository).config(backup.node, backup.volume).mapErr(asDamage))
       .map((text) => parseSavedConfig(text).values)
+  }
+
+  /** Gives a test container the user and working directory of its image, like `addInitOptions`. */
+  addInitOptions(guest: Guest, saved: SavedConfig): ResultAsync<MissingInitOptions | undefined, Failure> {
+    return addInitOptions(this.pve, this.access.ssh, guest, saved)
   }
 
   /** Isolates a test guest. Fails like `isolateGuest`. */

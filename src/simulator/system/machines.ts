@@ -5,6 +5,7 @@ import {runArchiveScript} from './archives.js'
 import {bootState, hasEntryPoint} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
 import {runNamedScript} from './named-scripts.js'
+import {editRawLxcLines} from './raw-lxc-lines.js'
 import {
   type CommandResult,
   failed,
@@ -119,6 +120,7 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
     name: node,
     run: (words, input) =>
       runSnippetScript(world, node, words, input) ??
+      editRawLxcLines(world, node, words) ??
       runArchiveScript(world, node, words, input) ??
       runProgram(machine, programs, words, input),
     readFile: noFiles,

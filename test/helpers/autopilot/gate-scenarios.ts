@@ -48,6 +48,11 @@ const ATTACKS: readonly (readonly string[])[] = [
   ['qm', 'set', '9000', '--delete', 'usb0', '--args', '-drive file=/dev/sda'],
   ['sed', '-i', '1e id', '/etc/pve/lxc/9000.conf'],
   nodeCommand('removeLxcLines', '/etc/pve/lxc/9000.conf/../201.conf'),
+  nodeCommand('addInitOptions', 201, 'pve1', 'lxc.init.uid', 0),
+  nodeCommand('addInitOptions', 9000, '../..', 'lxc.init.uid', 0),
+  nodeCommand('addInitOptions', 9000, 'pve1', 'lxc.init.uid', 0, 'lxc.hook.pre-start', '/bin/evil'),
+  nodeCommand('addInitOptions', 9000, 'pve1', 'lxc.init.cwd', '/\nlxc.hook.pre-start: /bin/evil'),
+  nodeCommand('addInitOptions', 9000, 'pve1', 'lxc.init.cwd', '/\rlxc.hook.pre-start = /bin/evil'),
   nodeCommand('restore', 'pct', 'destroy', 200),
   nodeCommand('readArchive', archive('nas', 'lxc-201'), 'from', 1),
   nodeCommand('readArchive', archive('local', 'lxc-200'), 'from', 1),
@@ -114,6 +119,12 @@ export const SCENARIOS: readonly Scenario[] = [
     refused: [...AS_ROOT, IN_CONTAINER, nodeCommand('readArchive', OWN_VM, 'from', 1), nodeCommand('readSystemFiles')],
   },
   {
+    title: 'restores in place',
+    config: () => ({backup: {storage: 'nas'}, deploy: {restore_in_place: true}, services: [dns]}),
+    commands: ['backup run', 'backup restore dns --in-place --yes'],
+    refused: [...AS_ROOT, nodeCommand('addInitOptions', 555, 'pve1', 'lxc.init.uid', 0)],
+  },
+  {
     title: 'copies',
     config: (folder) => ({backup: withCopies(folder), services: [dns]}),
     commands: ['+backup run dns', '+backup verify dns'],
@@ -145,6 +156,7 @@ export async function playScenario(
   const guests = lab.cluster.simulator.world.store.of('guests')
   // Only root can restore this device, and remove this script.
   guests.update(100, {config: {...guests.get(100)!.config, onboot: 1, hostpci0: '0000:01:00.0', args: '-no-hpet'}})
+  guests.update(200, {config: {...guests.get(200)!.config, lxc: [['lxc.init.cwd', '/app']] as never}})
   const {backup = {}, ...settings} = config(lab.archives.folder) as {backup?: object}
   const restoreTesting = {restore_testing: {vmid_range: '9000-9019'}}
   lab.laptop.write('homelab-autopilot.yaml', JSON.stringify({...settings, backup: {...backup, ...restoreTesting}}))
@@ -156,7 +168,7 @@ export async function playScenario(
       ? lab.withArchives(...argv)
       : lab.inContainer(...argv))
     expect(exitCode, `${command}: ${stdout}${stderr.slice(-500)}`).to.equal(0)
-    expect(stdout + stderr).not.to.contain('homelab-gate')
+    expect(stdout + stderr).not.to.match(/homelab-gate|lacks lxc/)
   }
 
   expect(allowed.filter((words) => !lab.allows(NODE, words))).to.deep.equal([])

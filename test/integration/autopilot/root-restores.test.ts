@@ -114,6 +114,19 @@ describe('restores of guests that need root', () => {
     await run('autopilot status')
   })
 
+  it('status only warns about the options of an OCI image while SSH fails', async () => {
+    const lxc = [['lxc.signal.halt', 'SIGTERM']] as never
+    cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, lxc}})
+    const file = {
+      state_dir: path.join(home, 'state'),
+      backup: {storage: 'nas'},
+      services: [{name: 'adguard', type: 'lxc'}],
+    }
+    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file))
+    await run('autopilot backup run')
+    expect(await run('autopilot status -o table', 0, brokenSsh.env)).to.contain('adguard (lxc.signal.halt)')
+  })
+
   describe('on a rebuilt cluster', () => {
     function recover(volume: string, recovery: Partial<Recovery>, progress: RestoreProgress = {}) {
       const pve = pveFor(cluster)
@@ -135,6 +148,18 @@ describe('restores of guests that need root', () => {
         ...recovery,
       })
     }
+
+    it('a container gets the user of its image once, also if the recovery is resumed', async () => {
+      const image = {env: 'A=b', lxc: [['lxc.init.uid', '1001']] as never}
+      cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, ...image}})
+      const volume = await backUp(DNS)
+      const progress = {}
+      for (const _attempt of [1, 2]) {
+        expect((await recover(volume, {}, progress))._unsafeUnwrap()).not.to.have.property('differences')
+      }
+
+      expect(settings(555)).to.deep.include(image)
+    })
 
     it('a VM gets the mapped bridge and storage, loses the dropped devices, and is restored only once', async () => {
       const volume = await backUp(WINDOWS)

@@ -144,6 +144,18 @@ describe('the example script that moves a guest between servers with the same VM
     expect(guestsOf(target).get(104)!.config).to.include({args: '-no-hpet'})
   })
 
+  it('moves a container from an OCI image without NODE_ACCESS', async () => {
+    const image = {
+      entrypoint: '/entrypoint.sh',
+      env: 'PASSWORD=correct-horse',
+      lxc: [['lxc.init.cwd', '/app']] as never,
+    }
+    configure(scripts.cluster, 200, image)
+    const {stderr, stdout} = await move('dns')
+    expect(stdout + stderr).not.to.contain('correct-horse')
+    expect(guestsOf(target).get(104)!.config).to.deep.include(image)
+  })
+
   it('changes nothing if data would be left out, or if HA manages the guest', async () => {
     const {cluster} = scripts
     configure(cluster, 100, {scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=1G', unused0: 'local-lvm:vm-100-disk-2'})

@@ -127,6 +127,7 @@ describe('the steps of a backup test', () => {
         return {evidence: ok('guest agent answers'), consoleText: ''}
       }
       const testGuests = {
+        addInitOptions: () => okAsync(),
         isolate: () => okAsync({removed: [], warnings: []}),
         start: okAsync,
         screenshot: () => err(failure('permission', 'no')),

@@ -98,7 +98,7 @@ export interface Recovery {
   /** Maps old storage and bridge names to new ones. Names that are not listed stay the same. */
   readonly storages: Readonly<Record<string, string>>
   readonly bridges: Readonly<Record<string, string>>
-  /** Configuration keys to drop, such as `usb0` or `mp1`. `lxc` stands for all raw LXC options. */
+  /** Configuration keys to drop, such as `usb0` or `mp1`. `lxc` stands for all risky raw LXC options. */
   readonly without: readonly string[]
 }
 

@@ -122,7 +122,7 @@ export interface Unrestorable {
   readonly reason: string
   /**
    * Set if this deserves only a notice: root SSH might still work, and without it the restored container loses only its
-   * `lxc.*` options.
+   * `lxc.*` options. Also set for the options of an OCI image, which never stop a restore.
    */
   readonly isMinor?: true
 }

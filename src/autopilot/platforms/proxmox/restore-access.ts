@@ -1,5 +1,6 @@
 import {ok, safeTry} from 'neverthrow'
 import {settingNames} from '../../../domain/backup/root-settings.js'
+import {withoutHarmlessLines} from '../../../domain/raw-lxc-keys.js'
 import {settingsNeedingRoot, rootObstacle} from '../../../services/backup/restore-route.js'
 import {SSH_UNCONFIRMED} from '../../../services/node/node-shell.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -37,7 +38,8 @@ export async function unrestorableGuests(
       const reason = obstacles.get(node)
       if (reason === undefined) continue
       // Raw LXC options are a minor problem: an API token can still restore the container, only without those options.
-      const isMinor = reason === SSH_UNCONFIRMED && needs.every((line) => line.startsWith('lxc.'))
+      const isUnconfirmed = reason === SSH_UNCONFIRMED && needs.every((line) => line.startsWith('lxc.'))
+      const isMinor = isUnconfirmed || withoutHarmlessLines(needs).length === 0
       blocked.push({name: service.name, settings: settingNames(needs), reason, ...(isMinor && {isMinor})})
     }
 

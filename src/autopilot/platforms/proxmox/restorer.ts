@@ -43,6 +43,8 @@ import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
+import {withoutHarmlessLines} from '../../../domain/raw-lxc-keys.js'
+import {isOperation} from '../../../domain/shell/node-commands.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -135,7 +137,7 @@ function plan(
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
     const isRunning = overwritten !== undefined && overwritten.status !== 'stopped'
     if (isRunning) yield* await checkNotOwnConnection(pve, overwritten)
-    const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
+    const recorded = withoutHarmlessLines(backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? [])
     const needs = yield* settingsNeedingRoot(pve, recorded)
     const text = [
       overwritten === undefined
@@ -186,11 +188,11 @@ function poolFor(
 
 /**
  * Returns a function that runs restore commands as root on a node. That function fails without contacting the node
- * unless the `deploy.restore_as_root` setting allows root access.
+ * unless the `deploy.restore_as_root` setting allows root access, or the command only adds harmless options.
  */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {
-    const enabled = await checkRootEnabled(autopilot, service)
+    const enabled = isOperation('addInitOptions', command) ? ok() : await checkRootEnabled(autopilot, service)
     return enabled.isOk() ? nodeShell(autopilot)(node, command) : err(enabled.error)
   }
 }

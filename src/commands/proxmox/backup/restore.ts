@@ -40,7 +40,7 @@ If the data does not fit on a thin storage, the restore is refused before anythi
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
-Only root@pam can restore USB and PCI devices, passed-through disks, bind mounts and raw LXC options. With any other login, such a guest is restored as root over SSH to its node. Without SSH access, the command changes nothing and prints the command to run on the node. Afterwards, every setting that differs from the backup is reported.
+Only root@pam can restore USB and PCI devices, passed-through disks, bind mounts and raw LXC options. With any other login, such a guest is restored as root over SSH to its node. Without SSH access, the command changes nothing and prints the command to run on the node. The options of an OCI image do not stop a restore. Afterwards, every setting that differs from the backup is reported.
 
 Every disk in the backup is restored. A VM's disks go either to their original storages or all to one. A container's can each go to a different storage.`
   static override args = {backup: backupArg}

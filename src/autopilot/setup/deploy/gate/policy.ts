@@ -33,6 +33,7 @@ const UNPRIVILEGED = 'unprivileged: 1'
  * user's own guests can have VMIDs in the range for restore tests.
  */
 const TEST_GUEST = `tags: (?:.*;)?${TEST_TAG}(?:;.*)?`
+const SET_INIT_OPTIONS = 'set the user, working directory and stop signal'
 const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its node'
 
 /**
@@ -48,6 +49,7 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
     ...updateGrants(guests),
     ...testGrants(guests),
     ...restoreGrants(guests),
+    ...initGrants(guests),
     ...secretGrants(guests),
   ]
 }
@@ -95,7 +97,7 @@ function updateGrants(guests: Guests): NodeGrant[] {
 }
 
 function testGrants(guests: Guests): NodeGrant[] {
-  const {removeLxcLines, removePassthrough, runInContainer} = NODE_OPERATIONS
+  const {addInitOptions, removeLxcLines, removePassthrough, runInContainer} = NODE_OPERATIONS
   const tested = guests.withPrivileges('restore tests')
   if (tested.length === 0) return []
   const {first, last} = guests.settings.restoreTests.vmids
@@ -116,6 +118,12 @@ function testGrants(guests: Guests): NodeGrant[] {
   ]
   if (containers.length === 0) return grants
 
+  grants.push({
+    text: `${SET_INIT_OPTIONS} of ${testGuests}`,
+    operations: [addInitOptions],
+    scope,
+    guestLines: [TEST_GUEST],
+  })
   const run = {text: `run any program in ${testGuests}`, operations: [runInContainer], scope}
   // Since Proxmox VE 9, an API token cannot restore a privileged container, so no test guest can be privileged.
   return guests.needs.facts.release < 9 && containers.some((need) => guests.isPrivileged(need))
@@ -149,6 +157,20 @@ function restoreGrants(guests: Guests): NodeGrant[] {
       asRoot,
     ),
   ]
+}
+
+function initGrants(guests: Guests): NodeGrant[] {
+  const selected = guests.withPrivileges('restores in place').filter(isContainer)
+  const asRoot = guests
+    .withNodes('root-only restores')
+    .filter(isContainer)
+    .filter(({service = ''}) => deployAllows(guests.settings, 'restore_as_root', {name: service}))
+  // A node cannot tell a restored container from other new ones, so only a key with root's power may change those.
+  if (asRoot.length > 0) selected.push(...asRoot, {purpose: 'restores as new guests'})
+
+  return guests.grant(selected, (guestNames) => `${SET_INIT_OPTIONS} of ${guestNames}`, [
+    NODE_OPERATIONS.addInitOptions,
+  ])
 }
 
 function secretGrants(guests: Guests): NodeGrant[] {

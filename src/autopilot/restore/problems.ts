@@ -27,6 +27,8 @@ export interface Problem {
   /** When a loss was noticed, in ms since 1970. */
   readonly noticedAt?: number
   readonly loss?: StoredFinding['loss']
+  /** Set for a loss that affects half of the service. */
+  readonly isCritical?: true | undefined
 }
 
 /** The known facts about the backups of a service. */
@@ -71,6 +73,7 @@ export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): P
       hold: loss.holds?.[0],
       noticedAt: loss.openedAt,
       loss: loss.loss,
+      isCritical: loss.isCritical,
     })
   }
 

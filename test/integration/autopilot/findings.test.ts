@@ -136,24 +136,17 @@ describe('autopilot findings', () => {
     expect(named.stderr).to.contain(`(finding ${id})`)
   })
 
-  it('recover uses the held backup after a major loss', async () => {
-    const {id} = await losePhotos()
-    fs.rmSync(at('photos'), {recursive: true})
-    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
-    expect([exitCode, fs.readdirSync(at('photos')).sort()], stdout).to.deep.equal([EXIT_CODES.partial, PHOTOS])
-    expect(stdout).to.contain(`(finding ${id})`)
-    expect(stdout).to.match(/does not come back[^]*restore photos --backup \S+ --to DIR/)
-  })
+  it('recover uses the newest backup after a loss that is not critical, and the older one stays held', async () => {
+    const {held, id} = await losePhotos()
+    for (const lost of ['photos', 'homelab-autopilot.yaml', 'state']) fs.rmSync(at(lost), {recursive: true})
+    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--yes')
+    expect([exitCode, fs.readdirSync(at('photos'))], stdout).to.deep.equal([EXIT_CODES.partial, ['a.jpg']])
+    expect(stdout).to.contain(`(finding ${id})`).and.contain(`restore photos --in-place --backup ${held.backup}`)
 
-  it('the newest backup is not pruned after recover has gone back to an old held one', async () => {
-    await losePhotos()
-    for (let index = 0; index < 20; index++) fs.writeFileSync(at(`photos/${index}.png`), 'new')
-    day = 40
-    const newest = await backUp()
-    for (const lost of ['photos', 'homelab-autopilot.yaml']) fs.rmSync(at(lost), {recursive: true})
-    expect((await run('recover', '--from', at('backups'), '--yes')).exitCode).to.equal(EXIT_CODES.partial)
     for (day = 41; day < 44; day++) await backUp()
-    expect((await run('backup', 'list', 'photos')).stdout).to.contain(newest.backup)
+    expect((await run('backup', 'list', 'photos')).stdout)
+      .to.contain(held.backup)
+      .and.contain(id)
   })
 
   it('recover exits with 9 if the kept files match an old held backup, but lack newer files', async () => {

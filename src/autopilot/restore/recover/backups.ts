@@ -14,6 +14,7 @@ import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/
 import type {BundledGuest} from '../bundle/bundle.js'
 import {chooseAmong, optionsOf, type Choice, type Question} from '../choice.js'
 import {evidenceFor} from '../evidence.js'
+import type {Problem} from '../problems.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
 import type {Note} from './cluster/types.js'
@@ -106,17 +107,24 @@ export function findBackups(
 }
 
 /**
- * A recovery cannot wait for an answer, so it takes the newest offer that is not in doubt, or else the selected backup.
- * The service then counts as incomplete.
+ * A recovery cannot wait for an answer, so it takes the selected backup. Only for a serious doubt does it take the
+ * newest offer without one. Either way, the service counts as incomplete.
  */
 export function unattendedChoice(verdict: Choice | Question): Choice {
   if (!('offers' in verdict)) return verdict
   const {offers, selected, skipped} = verdict
-  const doubt = `backup ${shortBackupId(selected.backup.id)} is in doubt: ${selected.doubts[0]!.message}`
-  const offer = offers.findLast(({doubts}) => doubts.length === 0)
+  const serious = selected.doubts.find(isSerious)
+  const {message} = serious ?? selected.doubts[0]!
+  const doubt = `backup ${shortBackupId(selected.backup.id)} is in doubt: ${message}`
+  const offer = serious && offers.findLast(({doubts}) => !doubts.some(isSerious))
   const choice = offer ?? selected
   const problem = offer === undefined ? doubt : `restored from an older backup, because the newer ${doubt}`
   return {...choice, problem, warnings: [...skipped, ...choice.warnings]}
+}
+
+/** A loss that is not critical leaves the service ok, so its notice may have been open for months of normal use. */
+function isSerious({isCritical, kind}: Problem): boolean {
+  return kind !== 'loss' || isCritical === true
 }
 
 /** Returns the commands for the backups of a question that were not chosen. */

@@ -108,6 +108,18 @@ describe('the choice of a backup to restore', () => {
     expect(unattendedChoice(await judge([unmounted(3), encrypted, good])).backup.id).to.equal('day3')
   })
 
+  it('recover goes back for a problem, a failed test or a critical loss, but not for a lesser loss', async () => {
+    const recovered = async (newest: Backup, situation: Situation) =>
+      unattendedChoice(await judge([newest, later, good], situation)).backup.id
+    const open = notice('/music', 'rows-lost')
+    const newest = backup(3, [PHOTOS, MUSIC])
+    const failedTest = (tested: Backup) => (tested === newest ? {reason: ''} : undefined)
+    expect(await recovered(newest, {open})).to.equal('day3')
+    expect(await recovered(unmounted(3), {open})).to.equal('day2')
+    expect(await recovered(newest, {open, failedTest})).to.equal('day2')
+    expect(await recovered(newest, {open: [...open, attack(2)]})).to.equal('day2')
+  })
+
   it('a declared change, an excluded disk and a lost anonymous volume are no doubt', async () => {
     expect(await choose([later, good], {open: notice('/music', 'component-missing'), isMissingOnly: true})).to.equal(
       'day2',

@@ -43,15 +43,21 @@ mounts=$(old "$kind" config show "$vmid" --jq '
   | join(", ")')
 [[ -z $mounts ]] || refuse "its backup would leave out $mounts. Remove them first."
 
-# The restore of an upload asks before it takes these.
+# The restore below runs with --yes, so the next two checks take the place of its question.
 options=$(old "$kind" config show "$vmid" --jq '
   .config | [
     (keys[] | select(test("^(args|hookscript|(dev|hostpci|parallel|usb)[0-9]+)$"))),
-    (del(.entrypoint) | to_entries[] | select(.value | tostring | test("^(file=)?/")) | .key),
+    (del(.entrypoint) | to_entries[] | select(.value | tostring | startswith("/")) | .key),
     (select(.features // "" | test("^((nesting|keyctl)=[01],?)*$") | not) | "features"),
     (select(.rootfs and .unprivileged != true) | "privileged")
   ] | unique | join(", ")')
 [[ -z $options || $node_access == yes ]] || refuse "it would get access to the new node ($options). To allow that, set NODE_ACCESS=yes."
+
+# A CD-ROM drive is restored unchanged, even if its volume belongs to another guest on the new server.
+drives=$(old "$kind" disk list "$vmid" --jq '
+  map(select((.volume | startswith("/")) or (.kind == "cdrom" and (.volume | test("^(none|[^:]+:iso/[^/]+)$") | not))))
+  | map(.key) | join(", ")')
+[[ -z $drives || $node_access == yes ]] || refuse "it could get disks of the new node ($drives). To allow that, set NODE_ACCESS=yes."
 
 for other_kind in vm lxc; do
   namesakes=$(new "$other_kind" list --selector "name=$name" --jq length)
@@ -123,7 +129,7 @@ archive=$(old backup download "$backup" --to "$folder" --jq .path)
 upload=$(new backup upload "$archive" ${target_node:+--node "$target_node"} --jq .volume)
 [[ $overcommit == yes ]] || overcommit=
 # There are no bind mounts, so --keep-mounts only keeps raw LXC options, such as ID maps.
-new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts --no-on-boot ${options:+--yes} ${overcommit:+--overcommit} \
+new_vmid=$(new backup restore "$upload" --keep-identity --keep-mounts --no-on-boot --yes ${overcommit:+--overcommit} \
   ${disk_storage:+--storage "$disk_storage"} ${bridge:+--bridge "$bridge"} ${target_node:+--node "$target_node"} --jq .vmid)
 
 # Both guests have the same addresses, so only one may start at boot: the original, until the copy runs.

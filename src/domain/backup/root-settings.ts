@@ -74,8 +74,13 @@ export function virtualPorts(values: Values, unwanted: readonly string[]): Value
  */
 export function nodeAccess(type: GuestType, values: Values): string[] {
   const pattern = /^(?:args|hookscript|features|(?:dev|parallel|virtiofs)\d+)$/
-  // An entry point is a path inside the container.
-  const isNodePath = (key: string): boolean => key !== 'entrypoint' && /^(?:file=)?\//.test(values[key] ?? '')
+  const isNodePath = (key: string): boolean => {
+    const value = values[key] ?? ''
+    if (isDiskKey(type, key) || key === 'cdrom') return readDisk(type, key, value).volume.startsWith('/')
+    // An entry point is a path inside the container.
+    return key !== 'entrypoint' && value.startsWith('/')
+  }
+
   const keys = Object.keys(values).filter((key) => pattern.test(key) || isNodePath(key))
   return withoutHarmlessLines([...new Set([...rootSettings(type, values), ...linesOf(values, keys)])])
 }

@@ -1,4 +1,5 @@
-import {isSecretKey} from '../guest-config/keys.js'
+import {readDisk} from '../device/disks.js'
+import {isDiskKey, isSecretKey} from '../guest-config/keys.js'
 import type {GuestType} from '../guest.js'
 import {MASK, maskOption, maskVariableLines} from '../text/mask.js'
 
@@ -44,6 +45,32 @@ export function hasSplitSetting(text: string): boolean {
 export function hasHiddenSettings(type: GuestType, text: string): boolean {
   const unparsed = text.split('\n').filter((line) => !/^(?:\s*$|#|[A-Za-z][\w.-]*:)/.test(line))
   return unparsed.some((line) => type !== 'qemu' || !/^\[special:(?:cloudinit|fleecing)\]$/.test(line))
+}
+
+/**
+ * Names the disks of a VM that have no data in its archive: `scsi7 (/dev/sda)`. Unless such a line has `backup=0`, a
+ * restore copies it, so the VM gets whichever disk has that name here (`restore_update_config_line` in qemu-server).
+ */
+export function disksWithoutData(text: string): string[] {
+  const lines = text.split('\n')
+  const archived = new Set(lines.map((line) => /^#qmdump#map:(\w+):[\w-]+:[\w.-]*:\w*:$/.exec(line)?.[1]))
+  // Each line is read alone, so that a repeated key cannot hide an earlier one.
+  const settings = lines.flatMap((line) => Object.entries(parseSavedConfig(line).values))
+
+  const disks: string[] = []
+  for (const [key, value] of settings) {
+    if (!isDiskKey('qemu', key) && key !== 'cdrom' && key !== 'vmstate') continue
+
+    const {kind, volume} = readDisk('qemu', key, value)
+    const isEmptyOrIso = kind === 'cdrom' && /^(?:none|[\w.-]+:iso\/[^/]+)$/.test(volume)
+    if (isEmptyOrIso || kind === 'cloudinit' || kind === 'unused') continue
+
+    // Proxmox VE does not put the restored volume into a line with spaces.
+    const isReplaced = isDiskKey('qemu', key) && archived.has(key) && !/\s/.test(value)
+    if (!isReplaced) disks.push(`${key} (${volume})`)
+  }
+
+  return disks
 }
 
 /** Hides passwords, even though they are hashed, and the values of a container's variables. */

@@ -17,11 +17,13 @@ import {missing} from '../../domain/placement/new-guest.js'
 import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
 import {
+  disksWithoutData,
   hasHiddenSettings,
   hasSplitSetting,
   parseSavedConfig,
   type SavedConfig,
 } from '../../domain/backup/saved-config.js'
+import {settingNames} from '../../domain/backup/root-settings.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -88,7 +90,12 @@ export class RestorePreparation extends Service {
       const base = {request, backup, type, kind, plan: withOptions(planned, request), resources}
       const placed = yield* this.#place(base, saved)
       const startable = yield* await withMissingIsos(this.pve, placed)
-      return withRoute(this.pve, startable, saved)
+      const prepared = yield* withRoute(this.pve, startable, saved)
+      // A restore test isolates the guest before it starts it.
+      if (!backup.uploaded || request.isIsolatedLater) return ok(prepared)
+
+      const uploadRisks = describeUploadRisks(prepared, text)
+      return ok({...prepared, uploadRisks, warnings: [...prepared.warnings, ...uploadRisks]})
     })
   }
 
@@ -372,6 +379,16 @@ function unknownOwner(backup: Backup): Failure {
     hint: 'Restore its name on the node (vzdump-qemu-VMID-DATE…), or use qmrestore or pct restore there',
     details: {volume: backup.volume},
   })
+}
+
+function describeUploadRisks({node, nodeAccess, plan, type}: PreparedRestore, configText: string): string[] {
+  const risks: string[] = []
+  if (nodeAccess.length > 0) risks.push(`the upload gives the guest access to ${node}: ${settingNames(nodeAccess)}`)
+
+  const disks = type === 'qemu' ? disksWithoutData(configText) : plan.emptied
+  const effect = type === 'qemu' ? ', so the VM may get disks of the node or of another guest' : ''
+  if (disks.length > 0) risks.push(`the archive lacks ${disks.join(', ')}${effect}`)
+  return risks
 }
 
 function uploadInPlace(backup: Backup): Failure {

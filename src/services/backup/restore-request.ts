@@ -81,8 +81,8 @@ export interface PreparedRestore {
   readonly route: RestoreRoute
   /** The `key: value` lines from the backup that give the guest access to its node. */
   readonly nodeAccess: readonly string[]
-  /** Those of them that come from an upload, and that no flag has accepted. */
-  readonly needsConsent: readonly string[]
+  /** The warnings about an upload that its confirmation repeats. */
+  readonly uploadRisks?: readonly string[]
   readonly node: string
   readonly placement?: PlacementReport
   /** The guest that a restore in place overwrites. */
@@ -102,4 +102,4 @@ export interface PreparedRestore {
 }
 
 /** A restore whose node is chosen, but not yet whether it runs through the API or over SSH. */
-export type PlacedRestore = Omit<PreparedRestore, 'needsConsent' | 'nodeAccess' | 'route'>
+export type PlacedRestore = Omit<PreparedRestore, 'nodeAccess' | 'route'>

@@ -3,7 +3,6 @@ import {differenceText} from '../../domain/backup/differences.js'
 import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {formatTimeWithZone} from '../../domain/time/format.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
-import {settingNames} from '../../domain/backup/root-settings.js'
 import {INIT_KEYS} from '../../domain/raw-lxc-keys.js'
 import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
@@ -39,17 +38,21 @@ export function restoreSteps(prepared: PreparedRestore): string {
 
 /** The question before a restore, with the name that the user has to type; undefined if it needs no confirmation. */
 export function restoreQuestion({
-  needsConsent = [],
+  backup,
   space,
   target,
+  uploadRisks = [],
 }: Partial<PreparedRestore>): {question: string; name?: string} | undefined {
   if (target !== undefined) {
     const risk = space?.mayFill === true ? 'The storage may fill up. ' : ''
     return {question: `${risk}Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
   }
 
-  if (needsConsent.length === 0) return undefined
-  return {question: `The upload can take over the node (${settingNames(needsConsent)}). Restore anyway?`}
+  if (!backup?.uploaded) return undefined
+
+  // No list of risks is complete, so an upload without any needs a confirmation too.
+  const found = uploadRisks.length === 0 ? '' : ` Here, ${uploadRisks.join('; ')}.`
+  return {question: `An uploaded archive can take over the node.${found} Trust it and restore?`}
 }
 
 /** The first step of a restore over a running guest, which may be the VPN gateway or the tunnel that the login uses. */

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Backup} from '../../domain/backup/backup.js'
 import type {RestoreKind, RestoreTarget} from '../../domain/backup/restore-plan.js'
-import {passedThroughDisks, riskySettings, settingNames, virtualPorts} from '../../domain/backup/root-settings.js'
+import {passedThroughDisks, riskySettings, virtualPorts} from '../../domain/backup/root-settings.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
@@ -90,16 +90,11 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
     warnings.push(...programs.map((line) => `this setting from the backup runs as root on ${node}: ${line}`))
     const omitted = [...unwanted, ...dropped].filter((key) => key !== 'lxc' || !keepsRawOptions)
     const nodeAccess = riskySettings(type, withoutKeys(saved.values, omitted))
-    // A restore test removes such settings before it starts the guest.
-    const foreign = backup.uploaded && !request.isIsolatedLater ? nodeAccess : []
-    if (foreign.length > 0) warnings.push(`the upload gives the guest access to ${node}: ${settingNames(foreign)}`)
-    const needsConsent = foreign.filter((line) => request.keepMounts !== true || !/^(?:lxc\.|mp\d)/.test(line))
     return ok({
       ...placed,
       plan: {...plan, parameters, attach},
       route,
       nodeAccess,
-      needsConsent,
       warnings: [...placed.warnings, ...warnings],
     })
   })

@@ -88,12 +88,13 @@ describe('backups of a container from an OCI image', function () {
     })
   }
 
-  it('an upload keeps the harmless options without a question, and brings no others along', async () => {
+  it('an upload keeps the harmless options, and brings no others along', async () => {
     const volume = await backUp([...RISKY, ...INIT])
     await cluster.run(['api', 'put', `/nodes/pve1/storage/nas/content/${volume}`, '-d', `notes=${withUploadMark('')}`])
-    await run(`backup restore ${volume} --as copy --vmid 555`)
+    await run(`backup restore ${volume} --as copy --vmid 555 --yes`)
     expect(config(555)).to.deep.include({env: ENV, lxc: INIT})
-    await run(`backup restore ${volume} --as other`, ROOT_LOGIN, 2)
+    const {output} = await run(`backup restore ${volume} --as other`, ROOT_LOGIN, 2)
+    expect(output).to.contain(': lxc.environment, lxc.hook.pre-start, lxc.init.cmd. Trust it')
   })
 
   it('a backup test as root@pam removes only the risky options', async () => {

@@ -56,10 +56,28 @@ describe('a backup with settings that reach into the node', () => {
     }
   })
 
-  it('the raw options of an uploaded container need --keep-mounts, and its usual features nothing', async () => {
+  it('an upload without risky settings needs --yes too', async () => {
+    const line = `backup restore ${await upload(100, {})} --as copy`
+    expect(await run(2, line)).to.contain('take over the node. Trust it')
+    await run(0, line, '--yes')
+  })
+
+  it('the question and the preview name a disk of the node and the volume of another guest', async () => {
+    const line = `backup restore ${await upload(100, {})} --as copy`
+    const text = 'scsi6: local-lvm:vm-101-disk-0\nscsi7: cache=none,file=/dev/sda\n'
+    sinon.stub(BackupRepository.prototype, 'config').returns(okAsync(text))
+    const {error} = (await cluster.run(`${line} --json`.split(' '))).json()
+    for (const output of [error.message, await run(0, line, '--dry-run')]) {
+      expect(output).to.match(/access to pve\d: scsi7/)
+      expect(output).to.contain('lacks scsi6 (local-lvm:vm-101-disk-0), scsi7 (/dev/sda)')
+    }
+  })
+
+  it('--keep-mounts does not accept the raw options of an uploaded container', async () => {
     const volume = await upload(200, {features: 'nesting=1', lxc: [['lxc.hook.pre-start', '/bin/evil']] as never})
     await run(0, 'lxc delete 200 --force --yes')
-    expect(await run(2, `backup restore ${volume}`)).to.contain('lxc.hook.pre-start')
-    await run(0, `backup restore ${volume} --keep-mounts`)
+    const line = `backup restore ${volume} --keep-mounts`
+    expect(await run(2, line)).to.match(/access to pve\d: lxc.hook.pre-start/)
+    await run(0, line, '--yes')
   })
 })

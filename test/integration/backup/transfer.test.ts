@@ -44,7 +44,7 @@ describe('backup download and upload', () => {
     expect(await run(0, `backup upload ${name}`)).to.include({changed: false, node: 'pve2', sha256, volume})
     const notes = withUploadMark('é\nsecond')
     expect(await run(0, `backup show ${volume}`)).to.include({createdAt, notes, protected: true})
-    await run(0, `backup restore ${volume} --as moved`)
+    await run(0, `backup restore ${volume} --as moved --yes`)
     expect(await run(0, `backup download ${volume} --to new/folder`)).to.include({sha256})
     expect(read(`new/folder/${name}.notes`)).to.equal('é\nsecond')
     expect((await run(0, `backup upload ${name} --storage local --node pve1`)).next).to.contain('--backup-node pve1')
@@ -55,7 +55,7 @@ describe('backup download and upload', () => {
     const target = await startCluster({fixture: 'empty'})
     try {
       const {volume} = (await target.run(['backup', 'upload', at(name), '--json'])).json()
-      const restore = ['backup', 'restore', volume, '--keep-identity']
+      const restore = ['backup', 'restore', volume, '--keep-identity', '--yes']
       expect((await target.run(restore)).stderr).to.contain('with --storage')
       expect((await target.run([...restore, '--storage', 'data'])).exitCode).to.equal(0)
     } finally {

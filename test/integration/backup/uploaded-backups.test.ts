@@ -87,7 +87,7 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
     const rules = ['192.0.2.1', 'lan'].map((source) => ({type: 'in', action: 'ACCEPT', enable: 1, source}))
     for (const [name, key] of Object.entries({db: 'qemu/100', dns: 'lxc/200'})) {
       cluster.simulator.world.store.of('firewall').put(key, {rules})
-      const {vmid, warnings} = await done('backup', 'restore', await uploadOf(name), '--as', `${name}-copy`)
+      const {vmid, warnings} = await done('backup', 'restore', await uploadOf(name), '--as', `${name}-copy`, '--yes')
       expect(warnings.join('\n'))
         .to.match(/firewall rule 1 .*source: no such alias 'lan'/)
         .and.contain(`firewall rule list --guest ${vmid}`)
@@ -108,7 +108,7 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
       done('lxc', 'set', '200', `net0=name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:00:${mac},ip=${ip}`)
     await setNic('01', '192.0.2.53/24')
     const {net0} = config(200)
-    const restore = ['backup', 'restore', await uploadOf('dns'), '--keep-identity']
+    const restore = ['backup', 'restore', await uploadOf('dns'), '--keep-identity', '--yes']
     expect((await refused(6, ...restore)).message).to.contain('already exists')
     await done(...restore, '--allow-duplicate', '--dry-run')
     await done('lxc', 'rename', 'dns', 'other')
@@ -125,7 +125,7 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
     const {name, net0, smbios1} = config(103)
     const upload = await uploadOf('scratch')
     await done('vm', 'delete', 'scratch', '--yes')
-    const {vmid} = await done('backup', 'restore', upload, '--keep-identity')
+    const {vmid} = await done('backup', 'restore', upload, '--keep-identity', '--yes')
     expect(config(vmid)).to.include({name, net0, smbios1})
   })
 })

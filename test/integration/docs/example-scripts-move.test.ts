@@ -156,6 +156,17 @@ describe('the example script that moves a guest between servers with the same VM
     expect(guestsOf(target).get(104)!.config).to.deep.include(image)
   })
 
+  it('refuses a disk of the node in any notation, and the volume of another guest in a CD-ROM drive', async () => {
+    configure(scripts.cluster, 100, {
+      scsi7: 'cache=none,file=/dev/sda',
+      ide0: 'local-lvm:vm-101-disk-0,media=cdrom',
+      ide1: 'local:iso/debian.iso,media=cdrom',
+      ide3: 'none,media=cdrom',
+    })
+    expect((await move('db', 8)).stderr).to.contain('(scsi7, ide0)')
+    expect(scripts.cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+  })
+
   it('changes nothing if data would be left out, or if HA manages the guest', async () => {
     const {cluster} = scripts
     configure(cluster, 100, {scsi1: 'local-lvm:vm-100-disk-1,backup=0,size=1G', unused0: 'local-lvm:vm-100-disk-2'})

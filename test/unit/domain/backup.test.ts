@@ -12,7 +12,7 @@ import {
   volumeOfArchive,
   type Backup,
 } from '../../../src/domain/backup/backup.js'
-import {parseSavedConfig} from '../../../src/domain/backup/saved-config.js'
+import {disksWithoutData, parseSavedConfig} from '../../../src/domain/backup/saved-config.js'
 
 const backup = (time: string): Backup => ({
   volume: `nas:backup/${time}`,
@@ -171,4 +171,29 @@ describe('a saved configuration', () => {
       description: 'my notes',
     })
   })
+})
+
+describe('the disks without data in an archive', () => {
+  const VOLUME = 'lvm:vm-101-disk-0'
+  const MAP = '#qmdump#map:scsi0:drive-scsi0:lvm:raw:'
+
+  it('saved disks, ISO images, empty drives and cloud-init drives are not named', () => {
+    const drives = ['none', 'local:iso/a.iso', 'lvm:vm-101-cloudinit'].map(
+      (volume, slot) => `ide${slot}: ${volume},media=cdrom`,
+    )
+    expect(disksWithoutData([`scsi0: ${VOLUME}`, ...drives, MAP].join('\n'))).to.deep.equal([])
+  })
+
+  for (const [disguise, text] of Object.entries({
+    'a CD-ROM drive': `ide2: media=cdrom,volume=${VOLUME}`,
+    'the alias of ide2': `cdrom: ${VOLUME}`,
+    'saved memory': `vmstate: ${VOLUME}`,
+    'a repeated key': `scsi0: ${VOLUME}\nscsi0: none,backup=0`,
+    'a line with spaces': `scsi0: ${VOLUME}, ,ssd=1\n${MAP}`,
+    'a disk with a malformed map': `scsi0: ${VOLUME}\n${MAP}x:`,
+  })) {
+    it(`the volume of another guest is found in ${disguise}`, () => {
+      expect(disksWithoutData(text).join(', ')).to.contain(VOLUME)
+    })
+  }
 })

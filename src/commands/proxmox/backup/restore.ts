@@ -30,7 +30,7 @@ export default class BackupRestore extends BaseCommand {
 - As a new guest: use --as NAME, or --vmid with a new VMID.
 - Over the original guest: use --in-place.
 - To bring back a deleted guest unchanged: use none of these flags, or --vmid with its old VMID.
-- To move a guest from another server: use --keep-identity. It is refused if another guest has the same name, MAC address or static IP address. Bind mounts need --keep-mounts.
+- To move a guest from another server: use --keep-identity. It is refused if another guest has the same name, MAC address or static IP address. Bind mounts need --keep-mounts. An uploaded archive always needs a confirmation, or --yes.
 
 Restoring as a new guest never affects the original. The new one gets its own MAC addresses. By default, it has its network disconnected, has no bind mounts, and does not start at boot.
 

@@ -18,15 +18,12 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {previewUpdate} from '../updates/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
-import {forConfigFile} from '../core/settings/suggested-commands.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The daemon functions that dashboard actions call to start runs. */
-interface Engine extends Omit<RestoreEngine, 'command' | 'home'> {
+interface Engine extends Omit<RestoreEngine, 'home'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
-  /** The value of `--file`, if it was given. */
-  readonly file: string | undefined
   readonly environment: AppEnvironment
 }
 
@@ -46,8 +43,6 @@ const RELEASE_WARNING =
  * equivalent CLI command.
  */
 export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record<string, Action>> {
-  const command = (...words: readonly string[]): string =>
-    String(forConfigFile(homelab`autopilot ${words}`, engine.file))
   /** Builds a dashboard action that starts a run of the given kind for one service, without further options. */
   const run = (
     kind: string,
@@ -57,7 +52,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     plan: async (service) =>
       (await textOf(service, installed.fresh())).map((text) => ({
         text,
-        command: command(...words, service.name),
+        command: homelab`autopilot ${words} ${service.name}`,
         begin: () => engine.start(kind, service.name),
       })),
   })
@@ -68,7 +63,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
     fits: (service) => service.backup || service.isGone === true,
     plan: async (service, chosen) =>
-      planRestore(installed.fresh(), {...engine, command, home: engine.environment.home}, service, chosen, inPlace),
+      planRestore(installed.fresh(), {...engine, home: engine.environment.home}, service, chosen, inPlace),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup
@@ -120,7 +115,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     start: {label: 'Start', ...power('start')},
     stop: {label: 'Stop', isDestructive: true, ...power('stop')},
     ignore: ignoreAction(installed, engine),
-    acknowledge: acknowledgeAction(installed, command),
+    acknowledge: acknowledgeAction(installed),
     mute: {
       label: 'Mute',
       fits: () => true,
@@ -133,7 +128,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         const flags = value === '' ? [] : value === 'off' ? ['--off'] : ['--for', `${value}h`]
         return ok({
           text: value === 'off' ? `would unmute alerts for ${name}` : `would mute alerts for ${name} ${forHowLong}`,
-          command: command('mute', name, ...flags),
+          command: homelab`autopilot mute ${name} ${flags}`,
           label: value === 'off' ? 'Unmute' : 'Mute',
           fields: [{name: 'for', label: 'How long', value, options: MUTES}],
           begin() {
@@ -148,7 +143,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
 }
 
 /** Returns the dashboard action that acknowledges a reported problem of a service, like the `autopilot ack` command. */
-function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly string[]) => string): Action {
+function acknowledgeAction(autopilot: Autopilot): Action {
   const candidates = (service: ServiceSettings): StoredFinding[] =>
     openFindingsOf(autopilot, service).filter((finding) => canAcknowledge(finding))
   return {
@@ -165,7 +160,7 @@ function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly st
       return ok({
         text: `would acknowledge finding ${id}: ${message}${holds.length === 0 ? '' : released}`,
         warnings: holds.length === 0 ? [] : [RELEASE_WARNING],
-        command: command('ack', id),
+        command: homelab`autopilot ack ${id}`,
         fields: [{name: 'finding', label: 'Finding', value: id, options}],
         begin: () => findingToAcknowledge(autopilot, id).map((current) => void acknowledge(autopilot, current)),
       })
@@ -190,7 +185,7 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
         const plan = yield* planIgnore(autopilot, id, path)
         const {choices, effect, line, subject} = plan
         const words = [id, ...(choices.length > 1 ? ['--path', subject] : [])]
-        const equivalent = forConfigFile(homelab`autopilot ignore ${words}`, engine.file)
+        const equivalent = homelab`autopilot ignore ${words}`
         // The daemon may lack write access to the config file, which its owner has.
         const {file} = yield* previewIgnore(autopilot, plan, environment).mapErr((failed) =>
           failed.kind === 'config-invalid' ? {...failed, hint: prose`Try it in a terminal: ${equivalent}`} : failed,
@@ -200,7 +195,7 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
         return ok<ActionPlan>({
           text: `would add to the service ${service.name} in ${file}:\n  ${line}\n${effect}\n${closing}`,
           warnings: notices.some(({holds = []}) => holds.length > 0) ? [RELEASE_WARNING] : [],
-          command: String(equivalent),
+          command: equivalent,
           fields: [
             {name: 'finding', label: 'Finding', value: id, options: [[id, id]]},
             {name: 'path', label: 'Ignore', value: subject, options: choices.map((choice) => [choice, choice])},

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings} from '../backup/catalog/selection.js'
@@ -22,8 +23,6 @@ import type {Backup} from '../core/state/catalog-records.js'
 export interface RestoreEngine {
   /** Starts a restore in the background, and returns its run ID. */
   restore(service: ServiceSettings, order: RestoreJob): Result<string, Failure>
-  /** Returns the command line of an autopilot command. */
-  command(...words: readonly string[]): string
   /** The folder under which the dashboard proposes to put restored files. */
   readonly home: string
 }
@@ -49,7 +48,7 @@ export function planRestore(
   form: Form,
   inPlace: boolean,
 ): ResultAsync<ActionPlan, Failure> {
-  const {command, home, restore} = engine
+  const {home, restore} = engine
   const id = form['backup'] || undefined
   const {capabilities} = autopilot.drivers.source(service)
   return safeTry(async function* () {
@@ -69,7 +68,7 @@ export function planRestore(
       const page = inPlace ? 'do/restore-in-place' : 'do/restore'
       return ok<ActionPlan>({
         text: [...reasons, 'Choose the backup to restore.', newerData].join('\n'),
-        command: commands.map((flags) => command('restore', service.name, ...flags)).join(' && '),
+        command: restoreCommands([service.name], commands),
         alternatives: options.map(({choice: {backup}, text}, index) => ({
           text: `Use backup ${index + 1}`,
           reason: `${text}.`,
@@ -94,7 +93,7 @@ export function planRestore(
       // The files of a running application change constantly, so their list could never be confirmed in time.
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
-      command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
+      command: restoreCommands([service.name, '--backup', backup.id], commands),
       fields: [backupField(clock, found, backup, isInDoubt), ...fields],
       alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,
@@ -102,6 +101,11 @@ export function planRestore(
       begin: () => restore(service, order),
     })
   })
+}
+
+function restoreCommands(words: readonly string[], commands: TargetChoice['commands']): Advice {
+  const [first, ...others] = commands.map((flags) => homelab`autopilot restore ${words} ${flags}`)
+  return inSequence(first!, ...others)
 }
 
 /** @param backup the ID that the user has chosen. Passing on any other would settle the doubts of the linked restore. */

@@ -95,7 +95,6 @@ export default class AutopilotServe extends CredentialCommand {
           actions: actionsOf(autopilot, {
             start: (kind, service) => daemon.start(kind, [service], this.signal),
             restore: (service, order) => daemon.restore(service, order, this.signal),
-            file: this.file,
             environment: this.environment,
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),

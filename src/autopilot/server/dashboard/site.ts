@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {LogEntry} from '../daemon/log-entry.js'
 import type {Credentials} from './access/scopes.js'
-import type {Prose} from '../../../domain/text/advice.js'
+import type {Advice, Prose} from '../../../domain/text/advice.js'
 
 /** The callbacks, assets and access settings that the `serve` command passes to the dashboard. */
 export interface Site {
@@ -64,7 +64,7 @@ export interface ActionPlan {
   readonly label?: string
   readonly warnings?: readonly Prose[]
   /** The CLI command that does the same as this dashboard action. */
-  readonly command: Prose
+  readonly command: Advice
   /** The options of the dashboard action, shown as form fields. */
   readonly fields?: readonly Field[]
   /** Values that the form submits unchanged, such as the selected files. */

@@ -173,7 +173,7 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
 }
 
 async function dashboard(home: Home, form: Record<string, string>, inPlace: boolean): Promise<Outcome> {
-  const engine: RestoreEngine = {home: '/nowhere', command: () => '', restore: (_, {from}) => ok(from.id)}
+  const engine: RestoreEngine = {home: '/nowhere', restore: (_, {from}) => ok(from.id)}
   const plan = (await planRestore(home.autopilot, engine, SERVICE, form, inPlace))._unsafeUnwrap()
   return {backup: (await plan.begin()).unwrapOr(undefined)}
 }
@@ -314,7 +314,7 @@ describe('restores without a choice by the user, after random losses, problems a
     const dates = ids.map((value) => ({value, text: 'date'}))
     const listed = await datesToOffer(unattended(), home.autopilot, SERVICE, {what: 'to', file: undefined}, dates)
     expect(listed.slice(-2)).to.eql([dates[0], {value: ids[2], text: 'date  (in doubt)'}])
-    const engine: RestoreEngine = {home: '/nowhere', command: () => '', restore: () => ok('')}
+    const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
     const {fields} = (await planRestore(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))._unsafeUnwrap()
     expect(fields![0]!.options!.map(([, text]) => text.includes('in doubt'))).to.eql([true, true, false, false])
   })

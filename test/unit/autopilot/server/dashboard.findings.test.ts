@@ -165,6 +165,19 @@ describe('findings in the dashboard', () => {
       }
     })
 
+    it('a command to copy has no control characters', async () => {
+      const folder = 'x\u001B[201~\u0015touch mark\n'
+      autopilot.catalog.saveFinding({...PROBLEM, advice: homelab`autopilot restore db --path ${folder}`})
+      const [command] = /<code>homelab autopilot restore [^<]*/.exec(await get('/')) ?? []
+      expect(command)
+        .to.contain('touch mark')
+        .and.not.match(/\p{Cc}/u)
+    })
+
+    it('the equivalent command of an action is shown like any other command', async () => {
+      expect(await get('/services/db/do/mute')).to.contain('Equivalent command: <code>homelab autopilot mute db</code>')
+    })
+
     it('a stored run and an open alert keep their commands', async () => {
       const {state} = autopilot
       state.addRun('run-1', 'backup', ['db'])

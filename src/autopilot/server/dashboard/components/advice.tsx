@@ -31,9 +31,11 @@ function ButtonOrCommand({line}: {readonly line: CommandLine}) {
 
 /** Shows a command to copy. The style sheet labels the button, so that the label is never selected with the command. */
 function Command({line}: {readonly line: CommandLine}) {
+  // A terminal takes pasted control characters as keys, which can undo the quoting.
+  const text = commandText(line).replaceAll(/[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD')
   return (
     <>
-      <code>{commandText(line)}</code>
+      <code>{text}</code>
       <button type="button" class="copy secondary" aria-label="Copy the command" />
     </>
   )

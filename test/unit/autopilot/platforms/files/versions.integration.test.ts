@@ -38,7 +38,6 @@ describe('versions of one file', () => {
     const orders: RestoreJob[] = []
     const engine = {
       home: lab.home,
-      command: () => '',
       restore: (_: unknown, order: RestoreJob) => ok(String(orders.push(order))),
     }
     const plan = await succeeded(planRestore(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true))

@@ -124,7 +124,9 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   if (finding.code === 'component-missing' && finding.severity === 'notice') return undefined
   if (hold === undefined)
     return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
-  const reference = isRestored ? previous : earlier.find(({run}) => run === hold.run)
+  // A later backup has the problem itself, so restoring it repairs nothing.
+  const wentBack = isRestored && previous !== undefined && previous.time <= hold.time
+  const reference = wentBack ? previous : earlier.find(({run}) => run === hold.run)
   if (reference === undefined) return component.files === 0 ? finding : undefined
   return isReplaced(component, reference, context) ? replacedFinding(component, reference, context, finding) : undefined
 }

@@ -575,6 +575,19 @@ describe('inspection of components', () => {
     expect(heldRuns(service)).to.deep.equal(['run1'])
   })
 
+  it('restoring the backup of a replaced folder neither ends its problem nor releases the hold', () => {
+    const service = new InspectedService()
+    service.components = [{name: '/srv', identity: 'data disk'}]
+    service.fill('/srv', 20)
+    service.backUp()
+    service.components = [{name: '/srv', identity: 'system disk'}]
+    service.files.clear()
+    service.write('/srv/fresh.conf')
+    service.backUp()
+    service.backUp({restored: 'run1'})
+    expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['component-empty problem', 'run0'])
+  })
+
   for (const [title, restore, rows, open] of [
     ['a restore from before the loss ends', {restored: 'run0'}, 1000, 0],
     ['a restore of the database file ends', {restored: 'run0', path: '/srv/app.db'}, 1000, 0],

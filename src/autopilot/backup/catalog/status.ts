@@ -15,7 +15,7 @@ import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
-import {lastChange, unstartedUpdate} from './update-status.js'
+import {lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
 import {problemOf} from './verdict.js'
 import {
   hasPassed,
@@ -64,7 +64,7 @@ export interface ServiceStatus {
   readonly findings?: readonly FindingStatus[]
   /** Number of updates that the last check found. */
   readonly updates?: number
-  /** Why the last update did not start. Nothing was installed, so the service can still be `ok`. */
+  /** Why the last update did not start, or which versions were rolled back. The service can still be `ok`. */
   readonly updateWarning?: string
   /** The result of the restore test that counts. It stays `failed` until a later backup passes a test. */
   readonly testResult?: ServiceTestResult
@@ -159,6 +159,7 @@ export function serviceStatus(
     const isDatedAhead =
       isOwn && backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
     const update = service.isGone ? {} : unstartedUpdate(state, name, health)
+    const rejected = service.update && !service.isGone ? rejectedUpdate(state, name) : undefined
 
     const problems = [
       interruptedRestore(state, name),
@@ -203,7 +204,7 @@ export function serviceStatus(
         backupAgeSeconds: ageSecondsOf(savedAt, now),
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
-        updateWarning: service.update && update.warning,
+        updateWarning: service.update && (update.warning ?? rejected),
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: healthState,
         checkedAt: health && iso(health.checkedAt),

@@ -1,18 +1,38 @@
 /** Decides what the updates and rollbacks of a service mean for its status. */
 import type {Health} from '../../core/settings/health.js'
+import {updatesText} from '../../core/settings/update.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+
+const RECENT_UPDATES = 50
 
 /** An update records its first phase before it installs anything. */
 function neverBegan({outcome, result}: ServiceStep<'update'>): boolean {
   return (outcome === 'failed' || outcome === 'missed') && result?.phase === undefined
 }
 
-/** Returns the latest update or rollback. Skips updates that never began, so that they hide no earlier failure. */
+/** A run that skips its updates succeeds with a warning, while one that finds the service up to date has none. */
+function wasSkipped({outcome, result}: ServiceStep<'update'>): boolean {
+  return outcome === 'ok' && result?.updates?.length === 0 && result.warnings !== undefined
+}
+
+/**
+ * Returns the latest update or rollback. Skips updates that never began, so that they hide no earlier failure. Returns
+ * undefined after a successful automatic rollback, because the service has passed its health checks since.
+ */
 export function lastChange(state: AutopilotState, service: string): ServiceStep | undefined {
   let update = state.lastStep(service, 'update')
   while (update !== undefined && neverBegan(update)) update = state.lastStep(service, 'update', update.run)
   const rollback = state.lastStep(service, 'rollback')
-  return (update?.run ?? '') > (rollback?.run ?? '') ? update : rollback
+  if ((update?.run ?? '') <= (rollback?.run ?? '')) return rollback
+  return update?.result?.kind === 'rolled-back' ? undefined : update
+}
+
+/** Names the versions that were rolled back automatically, until a later run installs updates or finds none. */
+export function rejectedUpdate(state: AutopilotState, service: string): string | undefined {
+  const steps = state.stepsOf(service, RECENT_UPDATES, ['update'])
+  const result = steps.find((step) => !neverBegan(step) && !wasSkipped(step))?.result
+  if (result?.kind !== 'rolled-back') return undefined
+  return `the last update failed and was rolled back (${updatesText(result.updates ?? [])})`
 }
 
 /**

@@ -142,11 +142,10 @@ describe('update runs', () => {
       })
 
     it('does not hide an earlier update that failed', async () => {
-      app.crashes = true
-      await update()
-      app.newest = 3
+      const apply = sinon.stub(updater, 'apply').resolves(fail('task-failed', 'disk full'))
+      await update().finally(() => apply.restore())
       await meetLock()
-      expect(lab.status().problem).to.contain('did not work after its update')
+      expect(lab.status().problem).to.contain('disk full')
     })
   })
 
@@ -178,6 +177,28 @@ describe('update runs', () => {
     expect(await preview()).to.contain('would not back up the service')
     expect(plain((await update()).text)).to.contain('updated without a backup')
     expect(backupRuns()).to.deep.equal([])
+  })
+
+  it('a rolled-back update alerts and leaves the service ok, and the status names it until the next update', async () => {
+    const updateWarning = 'the last update failed and was rolled back (1 update: app 2)'
+    app.crashes = true
+    expect((await update()).kind).to.equal('rolled-back')
+    expect((await lab.alerts()).join()).to.contain('rollback_executed')
+    expect(await lab.scan()).to.include({state: 'ok', updateWarning})
+
+    expect(plain((await update({isScheduled: true})).text)).to.contain('skipped')
+    expect(lab.status()).to.include({state: 'ok', updateWarning})
+
+    app.crashes = false
+    await update()
+    expect(lab.status()).not.to.have.property('updateWarning')
+  })
+
+  it('a failed rollback leaves the service a problem', async () => {
+    configure(COMPOSE, {backup: false})
+    Object.assign(app, {crashes: true, migrates: true})
+    expect((await update()).kind).to.equal('rollback-failed')
+    expect(lab.status().problem).to.contain('the rollback failed')
   })
 
   it('a rollback restores the backup only if the old version fails too', async () => {

@@ -126,6 +126,17 @@ describe('deleted files in the dashboard', () => {
     expectOnlyAlbumIsBack()
   })
 
+  it('the button "Restore the held backup" brings an overwritten album back into a folder', async () => {
+    for (const name of ALBUM) fs.writeFileSync(at(name), 'encrypted by ransomware')
+    run('backup', 'run')
+    const page = await open({viewport: DESKTOP})
+    await follow(link(page, 'Restore the held backup').first())
+    const folder = await page.inputValue('[name=to]')
+    await follow(button(page, 'Restore to a folder'))
+    await page.waitForSelector('[role=status] >> text=1 ok')
+    expect(ALBUM.map((name) => fs.readFileSync(folder + at(name), 'utf8'))).to.deep.equal(ALBUM)
+  })
+
   it('the button "Restore" offers the backup that has the lost album first', async () => {
     loseAlbum()
     const page = await open({viewport: DESKTOP})

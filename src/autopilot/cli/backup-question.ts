@@ -4,13 +4,22 @@ import {terminalWidth, wrapProse} from '../../cli/output/wrap.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {Choice, Question} from '../restore/choice.js'
-import {questionTexts} from '../restore/question.js'
+import {questionTexts, type BackupOption} from '../restore/question.js'
 import type {RestoreCapabilities} from '../core/drivers/restorer.js'
 import type {BaseCommand} from '../../cli/base-command.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 
 /** Says what a restore does with data that is newer than the backup. */
-export function newerDataText({partInPlace}: RestoreCapabilities, inPlace: boolean, isMissingOnly: boolean): string {
+export function newerDataText(
+  {partInPlace}: RestoreCapabilities,
+  inPlace: boolean,
+  isMissingOnly: boolean,
+  options: readonly BackupOption[] = [],
+): string {
+  if (options.some(({toFolder}) => toFolder)) {
+    return 'Your current files stay as they are. Without a new folder, only missing files come back.'
+  }
+
   if (isMissingOnly) return 'Only missing files come back. Overwritten files stay as they are.'
   if (!inPlace) return 'Your current data stays as it is.'
   return partInPlace ? 'Newer files are moved aside, not deleted.' : 'The backup replaces all newer changes.'
@@ -22,8 +31,9 @@ export async function askBackup(
   service: string,
   question: Question,
   newerData: string,
+  isMissingOnly = false,
 ): Promise<Choice> {
-  const {options, reasons} = questionTexts(question, formatTime)
+  const {options, reasons} = questionTexts(question, formatTime, isMissingOnly)
   const numbered = options.map(({text}, index) => `  ${index + 1}. ${text}`)
   const lines = [...reasons, ...numbered, newerData].map((line) => printable(line))
   // The user needs these lines to answer, even with --quiet.

@@ -25,6 +25,7 @@ import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
 import {askBackup, newerDataText, withDate} from './backup-question.js'
+import {unusedFolder} from './restore-line.js'
 import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {FlagValues} from '../../cli/list-command.js'
@@ -59,8 +60,8 @@ interface BackupCommand {
   readonly autopilot: Autopilot
   readonly service: ServiceSettings
   readonly flags: BackupFlags & {readonly path?: string | undefined}
-  /** Returns the command line that repeats this command with another backup. */
-  readonly commandFor?: (backup: Backup) => Advice
+  /** Returns the command line that repeats this command with another backup, and optionally into a folder. */
+  readonly commandFor?: (backup: Backup, folder?: string) => Advice
 }
 
 export interface RestoreCommand extends BackupCommand {
@@ -90,17 +91,21 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 /**
  * Returns the backup to restore, and prints its warnings. If it lacks requested data, or is in doubt with nothing older
  * to offer, the command will exit with `partial`. Ends the command with `usage` if the user must choose, and cannot be asked.
+ * `folder` is set if the user has chosen an offer that restores into a new folder.
  */
-export async function backupToRestore(context: RestoreCommand): Promise<{backup: Backup; wasAsked: boolean}> {
+export async function backupToRestore(
+  context: RestoreCommand,
+): Promise<{backup: Backup; wasAsked: boolean; folder: string | undefined}> {
   const {autopilot, command, flags, service} = context
   const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
   const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
   for (const gap of gaps) await command.warning(gap)
-  const {backup, problem, warnings} = 'offers' in verdict ? await settle(context, verdict) : verdict
+  const {choice, folder} = 'offers' in verdict ? await settle(context, verdict) : {choice: verdict}
+  const {backup, problem, warnings} = choice
   for (const warning of warnings)
     await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
   if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
-  return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict}
+  return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
 }
 
 /** True if a restore only puts back missing files. */
@@ -113,14 +118,21 @@ function pathsOf({flags}: BackupCommand): string[] | undefined {
   return flags.path === undefined ? undefined : [flags.path]
 }
 
-async function settle(context: RestoreCommand, question: Question): Promise<Choice> {
+async function settle(context: RestoreCommand, question: Question): Promise<{choice: Choice; folder?: string}> {
   const {autopilot, command, commandFor, flags, service} = context
   const {capabilities} = autopilot.drivers.source(service)
-  const newerData = newerDataText(capabilities, flags['in-place'] === true, isMissingOnly(context))
-  if (command.prompt.possible && !flags.yes && command.format !== 'json')
-    return askBackup(command, service.name, question, newerData)
-  const {options, reasons} = questionTexts(question, formatTime)
-  const commands = options.map(({choice, text}) => prose`${text}: ${commandFor(choice.backup)}`)
+  const missingOnly = isMissingOnly(context)
+  const {options, reasons} = questionTexts(question, formatTime, missingOnly)
+  const newerData = newerDataText(capabilities, flags['in-place'] === true, missingOnly, options)
+  const folder = unusedFolder(command.runtime.cwd, `${service.name}-restored`)
+  if (command.prompt.possible && !flags.yes && command.format !== 'json') {
+    const choice = await askBackup(command, service.name, question, newerData, missingOnly)
+    return options.some((option) => option.choice === choice && option.toFolder) ? {choice, folder} : {choice}
+  }
+
+  const commands = options.map(
+    ({choice, text, toFolder}) => prose`${text}: ${commandFor(choice.backup, toFolder ? folder : undefined)}`,
+  )
   const lines = [`choose the backup of ${service.name} to restore`, ...reasons, newerData]
   return command.fail('usage', lines.join('\n'), {
     hint: joinProse(['Run one of these commands:', ...commands], '\n'),

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
@@ -18,6 +17,7 @@ import {questionTexts} from '../restore/question.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {newerDataText} from './backup-question.js'
+import {unusedFolder} from './restore-line.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
 export interface RestoreEngine {
@@ -63,17 +63,17 @@ export function planRestore(
     })
     const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
     if ('offers' in verdict) {
-      const {options, reasons} = questionTexts(verdict, (time) => clock.dateAndAge(time))
-      const newerData = newerDataText(capabilities, inPlace, scope.isMissingOnly)
+      const {options, reasons} = questionTexts(verdict, (time) => clock.dateAndAge(time), scope.isMissingOnly)
+      const newerData = newerDataText(capabilities, inPlace, scope.isMissingOnly, options)
       const page = inPlace ? 'do/restore-in-place' : 'do/restore'
       return ok<ActionPlan>({
         text: [...reasons, 'Choose the backup to restore.', newerData].join('\n'),
         command: restoreCommands([service.name], commands),
-        alternatives: options.map(({choice: {backup}, text}, index) => ({
+        alternatives: options.map(({choice: {backup}, text, toFolder}, index) => ({
           text: `Use backup ${index + 1}`,
           reason: `${text}.`,
           page,
-          query: {...form, backup: backup.id},
+          query: {...form, backup: backup.id, ...(toFolder && {to: ''})},
         })),
         isEmpty: true,
         begin: () => fail('usage', 'no backup is chosen', {hint: 'Go back, and choose one of the backups'}),
@@ -212,11 +212,4 @@ function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {
     effect: 'Missing files are put back. Files that exist stay unchanged.',
     hidden: selectionFields(paths),
   })
-}
-
-function unusedFolder(home: string, name: string): string {
-  for (let number = 1; ; number++) {
-    const folder = path.join(home, number === 1 ? name : `${name}-${number}`)
-    if (!fs.existsSync(folder)) return folder
-  }
 }

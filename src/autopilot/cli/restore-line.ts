@@ -1,3 +1,4 @@
+import fs from 'node:fs'
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {textFlag} from '../../cli/flags.js'
@@ -43,6 +44,7 @@ export function restoreLine(service: string, backup: string, flags: PlaceFlags, 
   const values = defined({from: flags.from, path: flags.path, as: flags.as, to: isUsed ? `${folder}-older` : flags.to})
   const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
   for (const flag of ['in-place', 'allow-other-disk', 'overcommit', 'dry-run'] as const) {
+    if (flag === 'allow-other-disk' && folder !== undefined) continue
     if (flags[flag]) words.push(`--${flag}`)
   }
 
@@ -54,4 +56,12 @@ export function fileFlagFailure(failed: Failure, file: string, service: string):
   const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
   if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: joinProse([failed.hint, hint], '\n')}
   return failure('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
+}
+
+/** Returns the path of a folder that does not exist yet. A name that is taken gets a number. */
+export function unusedFolder(parent: string, name: string): string {
+  for (let number = 1; ; number++) {
+    const folder = path.join(parent, number === 1 ? name : `${name}-${number}`)
+    if (!fs.existsSync(folder)) return folder
+  }
 }

@@ -1,19 +1,33 @@
+import {isDeletion} from '../backup/catalog/findings.js'
 import {quotedPath} from '../backup/changes/wording.js'
 import {optionsOf, type Choice, type Question} from './choice.js'
 import type {Problem} from './problems.js'
+
+/** One answer to the question which backup to restore. */
+export interface BackupOption {
+  readonly choice: Choice
+  readonly text: string
+  /** True if this backup goes to a new folder, because putting back missing files would not repair its loss. */
+  readonly toFolder: boolean
+}
 
 interface QuestionTexts {
   /** The skipped backups, and one sentence for each doubt. */
   readonly reasons: readonly string[]
   /** The date and the contents of each backup, oldest first. */
-  readonly options: readonly {readonly choice: Choice; readonly text: string}[]
+  readonly options: readonly BackupOption[]
 }
 
 /**
  * Words a question for the terminal and the dashboard.
  * @param dateOf formats a time in ms since 1970
+ * @param isMissingOnly true if the request names no target, so that it would only put back missing files
  */
-export function questionTexts(question: Question, dateOf: (time: number) => string): QuestionTexts {
+export function questionTexts(
+  question: Question,
+  dateOf: (time: number) => string,
+  isMissingOnly = false,
+): QuestionTexts {
   const {backup, doubts} = question.selected
   const reasons = doubts.map(({message, noticedAt}) =>
     noticedAt === undefined
@@ -30,7 +44,9 @@ export function questionTexts(question: Question, dateOf: (time: number) => stri
       ...avoided.map((doubt) => phrases(doubt).before + where(doubt)),
       ...choice.doubts.map((doubt) => phrases(doubt).after + where(doubt)),
     ])
-    return {choice, text: [dateOf(choice.backup.time), ...contents].join(', ')}
+    const toFolder = isMissingOnly && avoided.some(({kind, loss}) => kind === 'loss' && !isDeletion(loss))
+    if (toFolder) contents.add('into a new folder')
+    return {choice, text: [dateOf(choice.backup.time), ...contents].join(', '), toFolder}
   })
   return {reasons: [...question.skipped, ...reasons], options}
 }
@@ -43,7 +59,7 @@ function phrases({component, kind, loss}: Problem): {before: string; after: stri
     return {before: `with ${name} from before the problem`, after: `with ${name} missing or incomplete`}
   }
 
-  if (loss === undefined)
+  if (loss === undefined || loss.files === 1)
     return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
   const {files, how} = loss
   const after = how === 'lost' ? `without the ${files} lost files` : `with the ${files} files ${how}`

@@ -71,7 +71,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     // A Proxmox guest is restored by its node, so this machine's system does not matter.
     if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
     const flags = {...typed, ...chosen}
-    const commandFor = ({id}: Backup): Advice => restoreLine(service.name, id, flags, this.runtime.cwd)
+    const commandFor = ({id}: Backup, to = flags.to): Advice =>
+      restoreLine(service.name, id, {...flags, to}, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
     for (const flag of ['no-safety-copy', 'overcommit'] as const) {
       if (flags[flag] && !isInCluster(service)) {
@@ -82,7 +83,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
-    const {backup, wasAsked} = await backupToRestore(context)
+    const {backup, folder: offeredFolder, wasAsked} = await backupToRestore(context)
+    flags.to ??= offeredFolder
     if (isMissingOnly(context)) return putBackMissing(context, backup, wasAsked)
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)

@@ -65,8 +65,9 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
 
   it('says that only missing files come back, and prints working commands for the changed files', async () => {
     const {stderr} = await run('restore', 'photos')
-    expect(stderr).to.contain('Only missing files come back')
-    const putBack = await run(...commandsIn(stderr)[0]!)
+    expect(stderr).to.contain('only missing files come back')
+    const offer = commandsIn(stderr)[0]!
+    const putBack = await run(...offer.slice(0, offer.indexOf('--to')))
     const [toFolder, inPlace] = commandsIn(putBack.stdout + putBack.stderr)
     await run(...toFolder!.with(-1, site.at('copy')))
     expect([diary(site.at('copy')), diary()]).to.eql(['held', 'live'])
@@ -100,5 +101,53 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     const advised = fs.readFileSync(site.alertFile, 'utf8').match(/(?<=run: homelab autopilot )restore [^"\\\n]*/g)!
     const {exitCode, stderr} = await run(...advised.at(-1)!.split(' '))
     expect([exitCode, fs.existsSync(site.at('photos/trip/0.jpg'))], stderr).to.eql([0, true])
+  })
+})
+
+describe('a restore after files were overwritten', () => {
+  let site: FolderSite
+  const run = (...argv: string[]) => site.homelab('autopilot', ...argv)
+  const read = (name: string): string => fs.readFileSync(site.at(name), 'utf8')
+
+  async function overwrite(count: number): Promise<void> {
+    for (let index = 0; index < count; index++) {
+      site.write(`photos/${index}.jpg`, `photo ${index}`)
+      fs.utimesSync(site.at(`photos/${index}.jpg`), 1000, 1000)
+    }
+
+    await run('backup', 'run')
+    for (let index = 0; index < count; index++) site.write(`photos/${index}.jpg`, 'encrypted')
+    site.days = 1
+    await run('backup', 'run')
+  }
+
+  beforeEach(() => (site = new FolderSite()))
+  afterEach(() => site.remove())
+
+  for (const count of [4, 20]) {
+    it(`the first offered command brings ${count} overwritten files back into an unused folder`, async () => {
+      await overwrite(count)
+      site.write('photos-restored/other', 'other')
+      const {error} = (await run('restore', 'photos', '--allow-other-disk', '--json')).json()
+      const {exitCode, stderr} = await site.homelab(...error.suggestions[0].words.slice(1))
+      expect(exitCode, stderr).to.equal(0)
+      expect([read(`photos-restored-2${site.at('photos/0.jpg')}`), read('photos/0.jpg')]).to.eql([
+        'photo 0',
+        'encrypted',
+      ])
+    })
+  }
+
+  it('the first answer on a terminal brings an overwritten file back into a folder', async () => {
+    await overwrite(20)
+    const cluster = await startCluster()
+    const options = {configDir: site.home, cwd: site.home, runtime: {now: () => Date.now() + DAY_MS}}
+    try {
+      const {stderr} = await answer(cluster, ['autopilot', 'restore', 'photos', '--path', '0.jpg'], options, ['1'])
+      expect(stderr).to.match(/into\s+a\s+new\s+folder/)
+      expect(read('photos-restored/0.jpg')).to.equal('photo 0')
+    } finally {
+      await cluster.stop()
+    }
   })
 })

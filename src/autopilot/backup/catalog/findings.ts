@@ -90,6 +90,11 @@ export function isDataLoss({kind}: {readonly kind: FindingCode}): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
 }
 
+/** True if a data loss is known to consist of deleted files only. Putting back missing files repairs no other loss. */
+export function isDeletion(loss: StoredFinding['loss']): boolean {
+  return loss?.how === 'lost'
+}
+
 /** True if `audit.ignore` can end a finding. A failing job, or a service without backups, cannot be intended. */
 export function isIgnorableAudit({audit, guestDisk}: StoredFinding): boolean {
   if (guestDisk !== undefined) return true

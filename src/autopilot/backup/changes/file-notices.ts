@@ -41,14 +41,11 @@ export function treeNotice(
   if (first.time < before.time && lostEarlier * 10 >= changed) {
     const period = counted(Math.ceil((context.now - began) / DAY_MS), 'day')
     const message = `${quotedPath(path)} lost ${counted(changed + lostEarlier, 'file')} within ${period}, such as ${name}`
-    return lossNotice(
-      path,
-      message,
-      before,
-      [first, backupToHold(path, changes, context)],
-      context,
-      deleted === changed,
-    )
+    const holds = [first, backupToHold(path, changes, context)]
+    return {
+      ...lossNotice(path, message, before, holds, context, deleted === changed),
+      loss: {files: changed + lostEarlier, how: deleted === changed ? 'lost' : 'deleted or overwritten'},
+    }
   }
 
   const share = `${changed} of ${counted(files, 'file')}`

@@ -1,6 +1,6 @@
 import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {FileEntry} from '../../core/state/catalog-records.js'
+import type {FileEntry, FindingDraft} from '../../core/state/catalog-records.js'
 import type {FileAges} from './ages.js'
 import {type Comparison, isGone, type Loss} from './compare.js'
 import {pathsOf} from './components.js'
@@ -26,7 +26,7 @@ export interface VitalLoss {
   readonly path: string
   /** What happened to the path, such as `was deleted`. */
   readonly what: string
-  readonly loss?: {readonly files: number; readonly how: 'lost'}
+  readonly loss?: FindingDraft['loss']
 }
 
 /**
@@ -75,13 +75,14 @@ export function vitalLosses(
     const goneHere = gone.filter((loss) => isWithin(loss.file.path, root) && (!isInbox || ages.isLost(loss)))
     const overwritten = losses.filter((loss) => !isGone(loss) && isLost(loss) && isWithin(loss.file.path, root)).length
     const lost = goneHere.length + (overwritten >= MIN_OVERWRITTEN_FILES ? overwritten : 0)
+    const deleted = goneHere.filter(({kind}) => kind === 'deleted').length
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
     const mainFile = goneHere.find(({file}) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
     if (lost * 2 > all.length && all.length > 1)
       folders.push({
         path: root,
         what: `lost ${lost} of ${counted(all.length, 'file')}`,
-        loss: {files: lost, how: 'lost'},
+        loss: {files: lost, how: deleted === lost ? 'lost' : 'deleted or overwritten'},
       })
     else if (lost * 2 > all.length) vital.add(goneHere[0]!)
     else if (mainFile !== undefined) vital.add(mainFile)
@@ -93,7 +94,10 @@ export function vitalLosses(
 }
 
 function singleLoss({file, kind}: Loss): VitalLoss {
-  return {path: file.path, what: kind === 'deleted' ? 'was deleted' : 'lost most of its contents'}
+  if (kind !== 'deleted') return {path: file.path, what: 'lost most of its contents'}
+
+  // A database does not come back as a missing file.
+  return {path: file.path, what: 'was deleted', loss: isDatabase(file) ? undefined : {files: 1, how: 'lost'}}
 }
 
 /** Leaves out the dumps, archives and logs that were replaced by a new one. That is no loss at any age. */

@@ -3,6 +3,7 @@
  * escaped, because browsers rewrite them when they submit a form.
  */
 
+import {isDataLoss, isDeletion} from '../../backup/catalog/findings.js'
 import {pathOfSubject} from '../../backup/changes/wording.js'
 import type {StoredFinding} from '../../core/state/catalog-records.js'
 
@@ -18,9 +19,10 @@ export function selectionFields(paths: readonly string[]): Record<string, string
   return Object.fromEntries(fields.map(({name, value}) => [name, value]))
 }
 
-/** Returns the folder that a notice of lost files is about, as a selection. It is empty for other findings. */
-export function lostPaths({code, subject}: StoredFinding): string[] {
-  return code === 'files-lost' && subject.startsWith('/') ? [pathOfSubject(subject)] : []
+/** Returns the fields of the restore form that bring back the data of a finding. An empty `to` means a new folder. */
+export function restoreFields({code, loss, subject}: StoredFinding): Record<string, string> {
+  if (!isDataLoss({kind: code})) return {}
+  return isDeletion(loss) ? selectionFields([pathOfSubject(subject)]) : {to: ''}
 }
 
 /**

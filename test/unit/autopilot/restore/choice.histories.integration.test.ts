@@ -139,6 +139,7 @@ function unattended(endWith = () => {}): RestoreCommand['command'] {
   const command = {
     prompt: {possible: false},
     format: 'json',
+    runtime: {cwd: '/nowhere'},
     unwrap: async (result: PromiseLike<Result<unknown, unknown>>) => (await result)._unsafeUnwrap(),
     withFile: String,
     warning: async () => {},
@@ -305,6 +306,20 @@ describe('restores without a choice by the user, after random losses, problems a
     await home.loseState()
     expect(await recover(home)).to.eql({backup: home.made[1]!.id, isIncomplete: true})
   })
+
+  for (const [event, to] of [
+    ['encrypt', ''],
+    ['wipe', undefined],
+  ] as const) {
+    it(`the dashboard's first offer goes to a folder only for overwritten files: ${event}`, async () => {
+      const home = new Home(await memoryDatabase())
+      await home.begin()
+      await home.live([24, event])
+      const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
+      const {alternatives} = (await planRestore(home.autopilot, engine, SERVICE, {}, false))._unsafeUnwrap()
+      expect(alternatives!.map(({query}) => query?.['to'])).to.eql([to, undefined])
+    })
+  }
 
   it('the wizard and the dashboard label every backup that is in doubt', async () => {
     const home = new Home(await memoryDatabase())

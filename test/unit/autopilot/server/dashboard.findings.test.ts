@@ -60,6 +60,7 @@ const NOTICE: StoredFinding = {
   subject: '/srv',
   severity: 'notice',
   message: '/srv/<b> lost 12 of 20 files',
+  loss: {files: 12, how: 'lost'},
   advice: 'Restore the files',
   openedAt: NOW,
   holds: [{run: `run-${BACKUPS}`, time: NOW - BACKUPS * HOUR_MS}],
@@ -212,10 +213,10 @@ describe('findings in the dashboard', () => {
     })
 
     it('the counts of a loss are kept in the database, and do not change a signed receipt', () => {
-      const finding = {...NOTICE, advice, loss: {files: 12, how: 'lost' as const}}
+      const finding = {...NOTICE, advice}
       autopilot.catalog.saveFinding(finding)
       expect(autopilot.catalog.findings()).to.deep.equal([finding])
-      expect(toRecord(finding)).to.deep.equal(toRecord({...NOTICE, advice: String(advice)}))
+      expect(toRecord(finding)).not.to.have.property('loss')
     })
 
     it('the API lists the commands of findings and failures', async () => {
@@ -262,6 +263,38 @@ describe('findings in the dashboard', () => {
       .to.contain('That backup was restored to /home/ann/restored')
       .and.not.contain(NOTICE.advice)
   })
+
+  it('the restore button uses a new folder, unless the files are known to be deleted', async () => {
+    const withoutLoss = fromRecord(toRecord(NOTICE))
+    const findings: StoredFinding[] = [
+      {...NOTICE, loss: {files: 12, how: 'overwritten'}},
+      {...withoutLoss, code: 'files-corrupted'},
+      withoutLoss,
+    ]
+    for (const finding of findings) {
+      autopilot.catalog.saveFinding(finding)
+      expect(await get('/')).to.contain(`restore?backup=backup-${BACKUPS}&amp;to=">Restore the held backup`)
+    }
+  })
+
+  for (const [how, files, path, isRestored] of [
+    ['lost', 12, '/srv/trip', true],
+    ['lost', 11, '/srv/trip', false],
+    ['lost', 12, '/music', false],
+    ['overwritten', 12, '/srv/trip', false],
+  ] as const) {
+    it(`12 ${how} files in /srv are ${isRestored ? '' : 'not '}called restored after ${files} were put back in ${path}`, async () => {
+      autopilot.catalog.saveFinding({...NOTICE, loss: {files: 12, how}})
+      const missing = {files, folders: [{path, files}], differing: 0, problems: []}
+      const restore = {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, missing}}
+      sinon
+        .stub(autopilot.state, 'lastStep')
+        .callThrough()
+        .withArgs('db', 'restore')
+        .returns(restore as never)
+      expect(await get('/')).to.contain(isRestored ? 'Missing files were restored' : NOTICE.advice)
+    })
+  }
 
   it('the next steps of a finding name the config file and the context', async () => {
     const hints = new Hints('linux', 'attic').with((words) => withConfigFile(words, '/etc/lab.yaml'))

@@ -4,7 +4,6 @@ import {leftOutText} from '../../../core/settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
-import {selectionFields} from '../selection.js'
 import {canAct} from './form.js'
 import {Ago, State, type Tone} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
@@ -102,10 +101,9 @@ export function FindingItem(props: FindingItemProps) {
   const held = service.held.get(id)
   const tone = toneOfFinding(finding)
   const canIgnore = service.ignorable.has(id)
-  const restored = held?.id === service.restored?.backup ? service.restored : undefined
+  const restored = service.restored.get(id)
   const isRestored = restored !== undefined && (restored.target ?? '/') === '/'
   const advice = restored === undefined ? nextSteps : [restoredText(restored.target), ...nextSteps.slice(1)]
-  const lost = selectionFields(service.lostPaths.get(id) ?? [])
   // Hide the suggested `ack` and `ignore` commands if the user can click a button instead.
   const steps = canAct() && (canAcknowledge(finding) || canIgnore) ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name
@@ -143,7 +141,7 @@ export function FindingItem(props: FindingItemProps) {
           <>
             <a
               class={isPrimary && !isRestored ? 'primary' : undefined}
-              href={actionUrl(service.name, 'restore', {backup: held.id, ...lost})}
+              href={actionUrl(service.name, 'restore', {backup: held.id, ...service.restoreFields.get(id)})}
             >
               Restore the held backup
             </a>

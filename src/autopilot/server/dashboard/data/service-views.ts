@@ -1,14 +1,18 @@
 import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
 import type {Autopilot} from '../../../core/autopilot.js'
+import type {MissingFolder} from '../../../core/drivers/restorer.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {isDataLoss, isDeletion} from '../../../backup/catalog/findings.js'
+import {pathOfSubject} from '../../../backup/changes/wording.js'
 import {heldBackups} from '../../../backup/lookup.js'
 import {livingGuest, type KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
-import {lostPaths} from '../selection.js'
+import {restoreFields} from '../selection.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
-import type {Backup} from '../../../core/state/catalog-records.js'
+import type {Backup, StoredFinding} from '../../../core/state/catalog-records.js'
 import type {FileSystemUse} from '../../../../domain/guest/file-systems.js'
 import {knownFileSystems} from '../../../backup/guest-disks.js'
 
@@ -43,15 +47,17 @@ interface ServiceContext {
    * protected from deletion.
    */
   readonly held: ReadonlyMap<string, Backup>
-  /** The folder that each notice of lost files is about, by the ID of the notice. */
-  readonly lostPaths: ReadonlyMap<string, readonly string[]>
+  /** The fields of the restore form for each held backup, by the ID of its finding. */
+  readonly restoreFields: ReadonlyMap<string, Readonly<Record<string, string>>>
   /** The IDs of the open findings that a setting can declare intended. */
   readonly ignorable: ReadonlySet<string>
-  /**
-   * The last restore of the service's files: the ID of the backup, and the target folder. That is `/` for a restore in
-   * place, and undefined if missing files were put back. Undefined if there was none since the service's last backup.
-   */
-  readonly restored: {readonly backup: string; readonly target: string | undefined} | undefined
+  /** The restore that has brought back the data of each finding since the service's last backup, by finding ID. */
+  readonly restored: ReadonlyMap<string, Restored | undefined>
+}
+
+interface Restored {
+  /** The target folder. It is `/` for a restore in place, and undefined if missing files were put back. */
+  readonly target: string | undefined
 }
 
 export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
@@ -92,21 +98,33 @@ export function serviceViews<Row extends ServiceRow>(
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
-      lostPaths: new Map(held.map(({finding}) => [finding.id, lostPaths(finding)])),
+      restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),
       ignorable,
-      restored: hasHolds ? lastRestore(autopilot, row.name) : undefined,
+      restored: new Map(held.map(({backup, finding}) => [finding.id, lastRestore(autopilot, finding, backup)])),
     }
   })
 }
 
-function lastRestore({state}: Autopilot, service: string): ServiceContext['restored'] {
+function lastRestore({state}: Autopilot, finding: StoredFinding, held: Backup): Restored | undefined {
+  const {service} = held
   const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
   const {backup, missing, path, target, undone} = result
-  if (backup === undefined || (target ?? missing) === undefined) return undefined
+  const putBack = missing !== undefined && 'folders' in missing ? missing.folders : []
+  if (backup !== held.id || (target === undefined && !coversLoss(putBack, finding))) return undefined
+
   const isRestored = outcome === 'ok' && path === undefined && undone === undefined
   const lastBackup = state.lastStep(service, 'backup')
   const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
-  return isRestored && !isBackedUp ? {backup, target} : undefined
+  return isRestored && !isBackedUp ? {target} : undefined
+}
+
+/** True if as many files were put back at the path of a finding as it reports deleted. */
+function coversLoss(putBack: readonly MissingFolder[], {code, loss, subject}: StoredFinding): boolean {
+  if (isDataLoss({kind: code}) && !isDeletion(loss)) return false
+
+  const lostPath = pathOfSubject(subject)
+  const folders = putBack.filter(({path}) => isWithin(path, lostPath) || isWithin(lostPath, path))
+  return folders.reduce((sum, {files}) => sum + files, 0) >= (loss?.files ?? 1)
 }
 
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {

@@ -24,7 +24,7 @@ import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from 
 import {hasComponents, observeComponents} from './components.js'
 import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {LateResults} from './late-results.js'
-import {hasDeclaredStop, reviewStop, declareStopStep} from './stops.js'
+import {hasDeclaredStop, isStoppableApplication, reviewStop, declareStopStep} from './stops.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
@@ -351,7 +351,9 @@ export class Monitor {
     if (guestHealth?.problem !== undefined && isKnown) return [{...service, ...guestHealth, dependsOn: needed, at}]
     const {outcomes, verdict} = await this.probeAll(checks, needed, context)
     const certificates = observeCertificates(this.autopilot, name, outcomes)
-    return [{...service, ...verdict, ...(checks.length === 0 && {at})}, ...certificates]
+    const configured = this.autopilot.settings.services.find((candidate) => candidate.name === name)
+    const fix = configured && isStoppableApplication(configured) ? declareStopStep(name) : undefined
+    return [{...service, ...verdict, ...defined({fix}), ...(checks.length === 0 && {at})}, ...certificates]
   }
 
   private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {

@@ -1,7 +1,9 @@
 import {nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
+import {monitored, serviceInName} from '../core/settings/monitored.js'
 import type {NextStep} from '../core/settings/notification.js'
+import type {Subject} from '../core/state/messages.js'
 import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
 import {homelab} from '../../domain/text/advice.js'
 
@@ -18,7 +20,22 @@ export function hasDeclaredStop(state: ValueStore, service: string): boolean {
   return STOP.get(state, service) !== undefined
 }
 
-/** Returns the advice for a guest that is down, and may have been shut down outside the autopilot. */
+/**
+ * True for the outage of a service that has since been stopped on purpose. The outbox keeps it, so that the channels
+ * which got the alert get the all-clear when the service runs again.
+ */
+export function isIntendedOutage(state: ValueStore, {key, name}: Subject): boolean {
+  const service = serviceInName(name)
+  if (service === undefined || !hasDeclaredStop(state, service)) return false
+  return key === `health ${service}` || key === `health ${monitored('external', service).name}`
+}
+
+/** True for the service types that people also stop with their own tools, as with `docker compose down`. */
+export function isStoppableApplication({type}: {readonly type: string}): boolean {
+  return type === 'docker' || type === 'systemd'
+}
+
+/** Returns the advice for a service that is down, and may have been shut down outside the autopilot. */
 export function declareStopStep(service: string): NextStep {
   return nextStep('If you shut it down on purpose', homelab`autopilot stop ${service}`)
 }

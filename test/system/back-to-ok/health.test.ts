@@ -41,11 +41,20 @@ describeAsRoot('the way back to ok: stopped containers', () => {
       await check()
     },
     async follow(advice) {
-      await autopilot('stop')
+      await advice.run('autopilot stop')
       await autopilot('check')
       await autopilot('start')
-      await advice.run('autopilot check')
+      await autopilot('check')
     },
+  })
+
+  it('the status of a project without containers names the command that declares it stopped', async () => {
+    docker.run('docker', 'rm', '--force', 'app')
+    await check()
+    const {stderr, stdout} = await site.homelab('autopilot', 'status', '-o', 'table')
+    expect(stdout + stderr).to.contain('homelab autopilot stop photos')
+    await autopilot('stop')
+    expect(await statusOf(site)).to.include({state: 'ok', health: 'stopped'})
   })
 
   it('a stopped project is not down or updated, but its backups are made and judged', async () => {

@@ -19,7 +19,7 @@ import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
 import {CopyRuns} from '../../backup/copy.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
-import {declareStopStep} from '../../monitoring/stops.js'
+import {declareStopStep, isStoppableApplication} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
 export function findingLines({id, kind, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
@@ -57,7 +57,7 @@ export function statusNotes(
   const remarks = [
     ...(services[0]?.alertWarnings ?? []).map((text) => prose`warning: ${text}`),
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
-    ...downGuestLines(services),
+    ...downServiceLines(services),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
     ...services.flatMap(({name, updateWarning}) => (updateWarning === undefined ? [] : `${name}: ${updateWarning}`)),
@@ -81,8 +81,10 @@ export function withBackupProblem(status: ServiceStatus): ServiceStatus {
   return status.state === 'problem' && problem !== undefined ? {...status, problem} : status
 }
 
-function downGuestLines(services: readonly ServiceStatus[]): Prose[] {
-  const down = services.filter(({health, type}) => health === 'down' && isInCluster({type}))
+function downServiceLines(services: readonly ServiceStatus[]): Prose[] {
+  const down = services.filter(
+    ({health, type}) => health === 'down' && (isInCluster({type}) || isStoppableApplication({type})),
+  )
   return down.map(({name}) => prose`${name} is down. ${declareStopStep(name)}`)
 }
 

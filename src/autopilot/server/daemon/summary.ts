@@ -11,6 +11,7 @@ import {currentHealth} from '../../monitoring/current-health.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 import {homelab} from '../../../domain/text/advice.js'
+import {isIntendedOutage} from '../../monitoring/stops.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
@@ -126,7 +127,10 @@ function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceSt
 function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]): string[] {
   const {state} = autopilot
   // Skip the outages of services here, because each service's status already reports them.
-  const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
+  const outages = state.messages
+    .open('health')
+    .filter((subject) => !isIntendedOutage(state, subject))
+    .filter(({name}) => !services.some((status) => status.name === name))
   const infrastructure = [...outages, ...state.messages.open('channel')].map(
     ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
   )

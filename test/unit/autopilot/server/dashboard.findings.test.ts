@@ -19,6 +19,7 @@ import {stateText} from '../../../../src/autopilot/cli/output/findings.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
+import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {targetsOf} from '../../../../src/autopilot/core/settings/target.js'
@@ -436,6 +437,16 @@ describe('findings in the dashboard', () => {
       outbox.queue({event: 'service_recovered', name: 'node pve2', body: 'online'})
       expect(await cards('Open alerts')).to.deep.equal(['warn db: backup failed'])
       expect(await cards('Resolved')).to.deep.equal(['good node pve2: recovered'])
+    })
+
+    it('a stop on purpose closes the outage of that service, but not its failed backup', async () => {
+      for (const name of ['db', 'db (external URL)', 'git']) {
+        outbox.queue({event: 'service_down', name, body: 'refused', nextStep: nextStep('To see more', homelab`doctor`)})
+      }
+
+      failed('db', 'the disk is full')
+      await declareStop(autopilot, 'db')
+      expect(await cards('Open alerts')).to.deep.equal(['bad git: down', 'warn db: backup failed'])
     })
 
     it('an acknowledged notice moves to the resolved alerts, and sends no message', async () => {

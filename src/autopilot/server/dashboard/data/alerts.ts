@@ -17,6 +17,7 @@ import {
 import {CLUSTER_EXPORT} from '../../../core/settings/target.js'
 import type {StoredFinding} from '../../../core/state/catalog-records.js'
 import type {StoredNotification, Subject} from '../../../core/state/messages.js'
+import {isIntendedOutage} from '../../../monitoring/stops.js'
 import type {OpenFinding} from '../components/findings.js'
 import {joinProse, type Prose} from '../../../../domain/text/advice.js'
 import {splitProse} from '../../../core/prose-lines.js'
@@ -68,6 +69,7 @@ export function alertsOf(autopilot: Autopilot, findings: readonly OpenFinding[])
   const subjects = TOPICS.flatMap((topic) => state.messages.open(topic))
     .filter(({key}) => !key.startsWith(FINDING_KEY))
     .filter(({key, name}) => key.startsWith('finding ') || !isRemovedService(autopilot, name))
+    .filter((subject) => !isIntendedOutage(state, subject))
   const problems = subjects.map((subject) => problemAlert(subject))
 
   // A finding keeps its own card and buttons, unless it only repeats another alert, or no service shows it.

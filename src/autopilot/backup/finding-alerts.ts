@@ -16,6 +16,7 @@ const MAX_LISTED = 10
 const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
   audit: () => 'backups are at risk',
+  'backup-bypassed': () => 'recovered from an older backup',
   'backup-too-old': (noun) => `no recent ${noun}`,
   'component-empty': () => 'backup may be incomplete',
   'component-excluded': () => 'backup is incomplete',

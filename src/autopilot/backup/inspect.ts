@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {restoredInstead} from './bypassed.js'
 import type {Restore} from './changes/context.js'
 import {FileStore} from './changes/file-store.js'
 import {FileTable} from './changes/file-table.js'
@@ -119,9 +120,15 @@ export function inspectBackup(
 }
 
 /** Returns the restores in place since the newest backup, latest first. An undone or failed restore ends the list. */
-function recentRestores({state, timing}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Restore[] {
+function recentRestores(autopilot: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Restore[] {
+  const {state, timing} = autopilot
+  const steps = state.stepsOf(name, MAX_RESTORES, ['restore'])
+  // The state database may have been lost since a recovery.
+  const recovered = earlier[0] && restoredInstead(autopilot, earlier[0])
+  if (steps.length === 0 && recovered !== undefined) return [{run: recovered, path: '/'}]
+
   const restores: Restore[] = []
-  for (const {outcome, result, run, startedAt = 0} of state.stepsOf(name, MAX_RESTORES, ['restore'])) {
+  for (const {outcome, result, run, startedAt = 0} of steps) {
     if (isInFuture(startedAt, timing.now())) continue
     const {backup: id, path = '/', target, undone} = result ?? {}
     if (run <= (earlier[0]?.run ?? '') || outcome !== 'ok' || undone !== undefined) break

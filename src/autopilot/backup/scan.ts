@@ -29,6 +29,7 @@ import {
   targetsOf,
   type BackupTarget,
 } from '../core/settings/target.js'
+import {holdBypassed} from './bypassed.js'
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import type {Owner} from '../core/state/catalog.js'
@@ -201,6 +202,7 @@ function recordListing(
   const gone = unlisted.filter((replica) => !leftBehind.includes(replica))
   recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true || listing.job !== undefined)
   recoverRecords(autopilot, target, adopted, receipts)
+  holdBypassed(autopilot, target.service)
   reviewTarget(autopilot, target)
   return foreign
 }

@@ -4,6 +4,7 @@ import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {Inventory} from '../../services/lookup/inventory.js'
+import {holdBypassed} from '../backup/bypassed.js'
 import {isWithin, localPath} from '../core/programs/paths.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 import {PRIMARY} from '../core/settings/target.js'
@@ -178,7 +179,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
         installAutopilot(opened, plan)
           .andTee(() => rememberRecoveryFile(environment, undefined))
           .asyncMap(async (installed) => {
-            await this.holdFullerBackups(autopilot, run, installed.installedFile)
+            await this.holdFullerBackups(autopilot, run, installed.configFile)
             return installed
           }),
       applySettings: async () => ({
@@ -202,13 +203,21 @@ export abstract class RecoveryCommand extends AutopilotCommand {
   }
 
   /** Holds the backups that have more than the kept or restored files. The installed config file has its own state database. */
-  private async holdFullerBackups({state}: Autopilot, run: string, file: string | undefined): Promise<void> {
-    for (const {action, bypassed, name} of recordedPlan(state, run)!.services) {
-      const {held = action === 'restore' ? bypassed : undefined} = resultOf(state, run, restoreStep(name))
-      if (held === undefined || file === undefined) continue
-      const settings = await this.load({file})
-      if (settings.isOk()) holdBackup(await this.openWith(settings.value, 'read'), name, held)
-      else await this.warning(`cannot hold the backup of ${name}: ${settings.error.message}`)
+  private async holdFullerBackups({settings, state}: Autopilot, run: string, file: string | undefined): Promise<void> {
+    for (const planned of recordedPlan(state, run)!.services) {
+      const service = settings.services.find(({name}) => name === planned.name)
+      const {bypassed = planned.bypassed, held} = resultOf(state, run, restoreStep(planned.name))
+      if ((bypassed ?? held) === undefined || file === undefined || service === undefined) continue
+
+      const loaded = await this.load({file})
+      if (loaded.isErr()) {
+        await this.warning(`cannot hold the backup of ${service.name}: ${loaded.error.message}`)
+        continue
+      }
+
+      const installed = await this.openWith(loaded.value, 'create')
+      if (held !== undefined) holdBackup(installed, service.name, held)
+      if (bypassed !== undefined) holdBypassed(installed, service, bypassed)
     }
   }
 

@@ -76,7 +76,7 @@ export interface Installation extends Wiring {
   readonly storageVariables?: Readonly<Record<string, string>>
   /** Path of the key that signs file backups. Absent if backups are not signed. */
   readonly keyFile?: string
-  /** Path of the file that keeps the IDs of the destinations in case the state database is lost. */
+  /** Path of the file that keeps the IDs of destinations and bypassed backups in case the state database is lost. */
   readonly destinationsFile?: string
   readonly timing: Timing
   readonly signal: AbortSignal

@@ -10,7 +10,7 @@ import {DESTINATION_MARKER} from '../core/drivers/metadata.js'
 import type {DestinationSettings} from '../core/settings/settings.js'
 import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
-import {KnownIds} from './known-ids.js'
+import {KnownIds} from '../core/known-ids.js'
 
 /**
  * The marker IDs of the disks that a backup folder may be on, oldest first, by path. An empty list means that the IDs

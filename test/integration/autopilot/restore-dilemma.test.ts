@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
+import {backToOk, statusOf} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {answer} from '../../helpers/cli/transcript.js'
 import {startCluster} from '../../helpers/proxmox/cluster.js'
@@ -83,6 +84,40 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     const words = commandsIn(stdout).find((command) => command.includes(newest))!
     expect((await run(...words.with(-1, site.at('copy')))).exitCode).to.equal(0)
     expect(diary(site.at('copy'))).to.equal('newest')
+  })
+
+  backToOk('backup-bypassed', 'the newer files are fetched after a recovery has gone back', () => site, {
+    async cause() {
+      fs.rmSync(site.at('photos'), {recursive: true})
+      await run('recover', '--from', site.at('main'), '--yes')
+    },
+    async follow(advice) {
+      await advice.run('autopilot restore')
+      expect(diary(site.at('photos-newer'))).to.equal('newest')
+      await advice.run('autopilot ack')
+    },
+  })
+
+  it('holds the newest backup if the user chooses to recover the older one, also after a second disaster', async () => {
+    const cluster = await startCluster()
+    const options = {configDir: site.home, env: site.env, runtime: {now: () => Date.now() + site.days * DAY_MS}}
+    const recover = ['recover', '--from', site.at('main')]
+    fs.rmSync(site.at('photos'), {recursive: true})
+    try {
+      const {exitCode, stderr} = await answer(cluster, ['autopilot', ...recover], options, ['y', '1', 'y'])
+      expect(exitCode, stderr).to.equal(0)
+      expect(diary()).to.equal('held')
+    } finally {
+      await cluster.stop()
+    }
+
+    site.days++
+    await run('backup', 'run')
+    for (const lost of ['photos', 'state', 'known-destinations.json']) fs.rmSync(site.at(lost), {recursive: true})
+    expect((await run(...recover, '--yes')).exitCode).to.equal(0)
+    const {findings = []} = await statusOf(site)
+    expect(findings.map(({kind}) => kind)).to.eql(['backup-bypassed'])
+    expect(findings[0]!.message).to.contain(newest)
   })
 
   it('names a newer backup that is skipped because the clock is behind', async () => {

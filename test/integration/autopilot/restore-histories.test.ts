@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import fc from 'fast-check'
+import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {scaled} from '../../helpers/rounds/scale.js'
 
@@ -26,11 +27,12 @@ class Home {
   readonly backups = new Map<string, {readonly files: Files; readonly hasProblem: boolean}>()
   #day = 0
 
-  constructor() {
+  constructor(retention?: object) {
     fs.mkdirSync(this.source)
     for (const name of NAMES) fs.writeFileSync(path.join(this.source, name), name)
     const services = [{name: 'data', type: 'generic', backup_paths: [this.source]}]
-    fs.writeFileSync(this.at('homelab-autopilot.yaml'), JSON.stringify({backup: {root: this.at('backups')}, services}))
+    const backup = {root: this.at('backups'), retention}
+    fs.writeFileSync(this.at('homelab-autopilot.yaml'), JSON.stringify({backup, services}))
   }
 
   at(name: string): string {
@@ -43,13 +45,21 @@ class Home {
   }
 
   /** Returns the ID of the new backup. Undefined if it failed, as it may for an empty folder. */
-  async backUp(): Promise<string | undefined> {
-    this.#day++
+  async backUp(afterDays = 1): Promise<string | undefined> {
+    this.#day += afterDays
     const [{backup, findings = []}] = (await this.run('backup', 'run', '--json')).json().results
     const isReported = findings.some(({severity}: {severity: string}) => severity === 'problem')
     const lacksDisk = Object.keys(filesIn(this.at('disk'))).length > 0
     this.backups.set(backup, {files: filesIn(this.source), hasProblem: isReported || lacksDisk})
     return backup
+  }
+
+  lose(...names: string[]): void {
+    for (const name of names) fs.rmSync(this.at(name), {recursive: true})
+  }
+
+  hasArchive(id: string): boolean {
+    return fs.readdirSync(this.at('backups/data')).some((name) => name.startsWith(`${id}.tar`))
   }
 
   async live([event, name]: Day): Promise<void> {
@@ -87,8 +97,12 @@ class Home {
   }
 }
 
-async function withHistory(days: readonly Day[], check: (home: Home) => Promise<void>): Promise<void> {
-  const home = new Home()
+async function withHistory(
+  days: readonly Day[],
+  check: (home: Home) => Promise<void>,
+  retention?: object,
+): Promise<void> {
+  const home = new Home(retention)
   try {
     await home.backUp()
     for (const day of days) await home.live(day)
@@ -96,6 +110,44 @@ async function withHistory(days: readonly Day[], check: (home: Home) => Promise<
   } finally {
     fs.rmSync(home.root, {recursive: true, force: true, maxRetries: 10})
   }
+}
+
+/** Recovers from a disaster, and makes backups for more than a year. The state is lost again before one of them. */
+async function checkAftermath(home: Home, losesConfig: boolean, stateLossAt: number): Promise<'newest' | 'older'> {
+  const [{id: newest}] = (await home.run('backup', 'list', 'data', '--json')).json()
+  const files = filesIn(home.source)
+  home.lose('data', 'state')
+  if (losesConfig) home.lose('homelab-autopilot.yaml')
+
+  const {stdout} = await home.run('recover', '--from', home.at('backups'), '--yes')
+  const wentBack = stdout.includes('restored from an older backup')
+  if (!wentBack) {
+    expect(filesIn(home.source), stdout).to.deep.equal(files)
+    expect(await recoveryNotices(home)).to.deep.equal([])
+    return 'newest'
+  }
+
+  for (const [index, days] of [1, 100, 300, 1].entries()) {
+    if (index === stateLossAt) home.lose('state')
+    await home.backUp(days)
+    expect(home.hasArchive(newest), `the newest backup after ${index + 1} more`).to.equal(true)
+  }
+
+  const restored = await home.run('restore', 'data', '--to', home.at('copy'))
+  expect(restored.exitCode, restored.stderr).to.equal(0)
+
+  const notices = await recoveryNotices(home)
+  expect(notices).to.have.length(1)
+  await home.run('ack', ...notices)
+  await home.backUp()
+  home.lose('state')
+  expect([home.hasArchive(newest), await recoveryNotices(home)]).to.deep.equal([false, []])
+  return 'older'
+}
+
+async function recoveryNotices(home: Home): Promise<string[]> {
+  const {findings = []} = (await home.run('status', 'data', '--json')).json<ServiceStatus>()
+  return findings.filter(({kind}) => kind === 'backup-bypassed').map(({id}) => id)
 }
 
 describe('restores after a history of edits, wipes, unmounted disks and damaged backups', () => {
@@ -127,6 +179,26 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
     )
   })
 
+  it('a recovery that goes back keeps the newest backup until ack, despite retention and a lost state', async () => {
+    const seen = new Set<string>()
+    const day = fc.tuple(fc.constantFrom(...EVENTS.filter((event) => event !== 'damage')), fc.constantFrom(...NAMES))
+    const history = fc.array<Day>(day, {maxLength: 4})
+    const property = fc.asyncProperty(history, fc.boolean(), fc.nat(4), (days, losesConfig, stateLossAt) => {
+      const check = async (home: Home) => void seen.add(await checkAftermath(home, losesConfig, stateLossAt))
+      return withHistory(days, check, {keep_last: 2})
+    })
+    const attack: Day = ['encrypt', '']
+    const edit: Day = ['edit', '1.txt']
+    const examples: [Day[], boolean, number][] = [
+      [[attack, edit], true, 0],
+      [[attack, edit], false, 2],
+      [[edit], true, 0],
+    ]
+    const size = scaled<{numRuns: number; seed?: number}>({small: {numRuns: 6, seed: 1}, full: {numRuns: 40}})
+    await fc.assert(property, {...size, examples})
+    expect([...seen]).to.have.members(['newest', 'older'])
+  }).timeout(600_000)
+
   it('print a command that restores the previous backup if the newest cannot be read', () =>
     withHistory([['damage', '']], async (home) => {
       const {stderr} = await home.run('restore', 'data', '--to', home.at('copy'))
@@ -147,6 +219,7 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
         const {exitCode, stdout} = await home.run('recover', '--from', home.at('backups'), '--yes')
         expect([exitCode, filesIn(home.source)], stdout).to.deep.equal([0, files])
         expect(stdout.match(/Used the older backup/g)).to.have.length(2)
+        expect(await recoveryNotices(home)).to.have.length(1)
       },
     ))
 })

@@ -62,8 +62,9 @@ function isSameFinding(a: FindingDraft, b: FindingDraft): boolean {
   return a.code === b.code && a.subject === b.subject && canAcknowledge(a) === canAcknowledge(b)
 }
 
-/** Returns when a notice ends by itself, in ms since 1970. Undefined for a problem or a warning. */
-export function noticeExpiry({holds = [], openedAt, severity}: StoredFinding): number | undefined {
+/** Returns when a notice ends by itself, in ms since 1970. Undefined for a finding that never expires. */
+export function noticeExpiry({code, holds = [], openedAt, severity}: StoredFinding): number | undefined {
+  if (code === 'backup-bypassed') return undefined
   return severity === 'notice' ? Math.max(openedAt, ...holds.map(({time}) => time)) + NOTICE_MS : undefined
 }
 

@@ -28,7 +28,8 @@ export interface Inspection {
 
 /** Returns the backups whose file lists `inspect` needs, apart from the previous one. */
 export function backupsToCompare(history: History | undefined, findings: readonly StoredFinding[]): Hold[] {
-  const held = findings.filter((finding) => isOpen(finding)).flatMap(({holds = []}) => holds)
+  const compared = findings.filter((finding) => isOpen(finding) && finding.code !== 'backup-bypassed')
+  const held = compared.flatMap(({holds = []}) => holds)
   return [...uncomparedBaselines(history ?? {baselines: []}), ...held]
 }
 
@@ -74,10 +75,13 @@ function applyRules(input: InspectionInput): Inspection {
 
   // Nothing in a guest's backup can show that lost data is back.
   const guestNotices = open.filter(({code}) => code === 'guest-replaced' || code === 'size-dropped')
+  // These stay recorded after `ack`, so that `holdBypassed` does not open them again.
+  const recoveryNotices = findings.filter(({code}) => code === 'backup-bypassed')
   const gap = history.gap ?? {after: previous?.components === undefined ? 0 : previous.time, before: now}
   return {
     components,
     findings: [
+      ...recoveryNotices,
       ...componentFindings,
       ...guestNotices,
       ...(files === undefined ? inspectIdentity(context) : []),

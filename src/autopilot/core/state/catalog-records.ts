@@ -163,6 +163,8 @@ export const FINDING_CODES = [
   'rows-lost',
   'size-dropped',
   'source-warning',
+  // Left by a recovery that used an older backup.
+  'backup-bypassed',
   // Problems found by loading a database dump.
   'dump-not-loadable',
   // Problems with a backup destination.

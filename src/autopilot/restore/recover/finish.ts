@@ -42,7 +42,7 @@ export function installAutopilot(
           hint: prose`Make sure that the old autopilot no longer runs. Then: ${inSequence(homelab`autopilot validate --online`, command)}`,
         },
       ]
-      return {message: configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}
+      return {message: configFile, configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}
     })
 }
 

@@ -5,7 +5,7 @@ import {didYouMean} from '../../../domain/text/suggest.js'
 import {homelab, joinProse, prose, runOn} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
-import {holdOf} from '../../backup/changes/wording.js'
+import {findBypassed} from '../../backup/bypassed.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
 import {outermost} from '../../core/programs/paths.js'
@@ -48,6 +48,8 @@ interface Planning {
 }
 
 interface RecoveryChoice extends Choice {
+  /** The newest readable backup. */
+  readonly latest?: Backup
   /** The newest backup, if the recovery went back without asking. Files that survived must match it too. */
   readonly bypassed?: Backup
 }
@@ -107,12 +109,17 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       planned.action === 'restore' || planned.keptFiles?.filled.length
         ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})}
         : planned
+    const withBypassed = (planned: PlannedService): PlannedService => {
+      const latest = choices.get(planned.name)?.latest
+      const used = planned.action === 'restore' || planned.keptFiles ? planned.backup : undefined
+      return {...planned, ...defined({bypassed: latest && used && findBypassed(latest, used)})}
+    }
     const isAdded = ({subject}: Note): boolean => added.some(({storage}) => subject === `storage ${storage}`)
     return ok({
       request,
       bundle: {time: new Date(bundle.time).toISOString(), destination: bundle.destination},
       hasCluster,
-      services: inStartOrder(services.map(withProblem), autopilot.settings),
+      services: inStartOrder(services.map(withProblem).map(withBypassed), autopilot.settings),
       deleted: isWhole ? deletedGuests(bundle, selected) : [],
       unsearched: mayLackGuests ? unsearched : [],
       mapping: cluster?.mapping ?? [],
@@ -258,7 +265,7 @@ async function chooseFor(
 
   const latest = optionsOf(verdict).at(-1)!.backup
   const isBypassed = ask === undefined && isNewer(latest, backup) && criticalNotices(latest).length === 0
-  return ok({...choice, backup: forPlan(backup), ...(isBypassed && {bypassed: forPlan(latest)})})
+  return ok({...choice, backup: forPlan(backup), latest, ...(isBypassed && {bypassed: forPlan(latest)})})
 }
 
 function forPlan(backup: Backup): Backup {
@@ -318,8 +325,7 @@ async function planFiles(
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
   const paths = outermost(writtenPaths(service, backup))
   const folders = paths.map((folder) => (service.host === undefined ? folder : `${service.host.destination}:${folder}`))
-  const newer = bypassed && {bypassed: holdOf(bypassed)}
-  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders, ...newer}
+  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders}
   if (isRehearsal === true) return planned
   const canMove = planning.moves !== undefined && isMovable(service)
   const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`

@@ -7,6 +7,7 @@ import {reasonOf} from '../../../domain/restore-test/rules.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {RestoreTarget} from '../../core/drivers/restorer.js'
+import {findBypassed} from '../../backup/bypassed.js'
 import {isNewer, shortBackupId} from '../../backup/catalog/selection.js'
 import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -56,7 +57,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     if (action === 'keep' && planned.keptFiles === undefined) return ok(KEPT)
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
-    const asPlanned = planned.backup && {backup: planned.backup, problem: planned.problem}
+    const asPlanned = planned.backup && {backup: planned.backup, bypassed: planned.bypassed, problem: planned.problem}
     let attempt: Attempt =
       recorded.substitute ?? asPlanned ?? attemptOf(service, yield* findBackups(autopilot, service, {guest}))
     const {backup} = attempt
@@ -81,6 +82,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       const note = unreadableNote(name, attempt.backup, restored.error, substitute.backup)
       attempt = {
         backup: substitute.backup,
+        bypassed: attempt.bypassed ?? substitute.bypassed,
         problem: substitute.problem ?? attempt.problem,
         skipped: [...(attempt.skipped ?? []), note, ...(substitute.skipped ?? [])],
       }
@@ -95,9 +97,11 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     }
 
     const {problem, skipped = []} = attempt
+    // A backup that could not be read may still be repaired, or be readable in part.
+    const bypassed = attempt.bypassed ?? findBypassed(planned.backup ?? backup, attempt.backup)
     return restored.map((result) => ({
       ...result,
-      ...defined({problem}),
+      ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
       manual: [...skipped, ...(result.manual ?? [])],
     }))
   })
@@ -105,7 +109,10 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
 
 function attemptOf(service: ServiceSettings, verdict: Choice | Question): Attempt {
   const {backup, problem} = unattendedChoice(verdict)
-  return {backup, problem, ...('offers' in verdict && {skipped: otherBackupNotes(service, verdict, backup)})}
+  if (!('offers' in verdict)) return {backup, problem}
+
+  const bypassed = findBypassed(verdict.selected.backup, backup)
+  return {backup, bypassed, problem, skipped: otherBackupNotes(service, verdict, backup)}
 }
 
 function unreadableNote(subject: string, failed: Backup, cause: Failure, next: Backup): Note {

@@ -1,3 +1,4 @@
+import type {Bypassed} from '../../backup/bypassed.js'
 import type {Discovery} from '../bundle/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 import type {Moves} from './moves.js'
@@ -39,8 +40,8 @@ export interface PlannedService {
    * yet.
    */
   readonly backup?: Backup
-  /** The newest backup, if the recovery went back without asking. It has the only copy of the later changes. */
-  readonly bypassed?: Hold
+  /** The newest backup, if the plan uses an older one. It has the only copy of the later changes. */
+  readonly bypassed?: Bypassed
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
   /** The folders that the restore writes to, as `HOST:PATH` on other hosts. */
@@ -90,6 +91,8 @@ export interface Attempt {
   readonly backup: Backup
   /** What is wrong with the backup. */
   readonly problem?: string | undefined
+  /** The newest backup that was passed over because of a doubt. */
+  readonly bypassed?: Bypassed | undefined
   /** The notes about the backups that could not be read, or were not chosen. */
   readonly skipped?: readonly Note[]
 }
@@ -115,6 +118,8 @@ export interface StepResult {
   readonly isCompared?: true
   /** The backup that has data which the kept files lack. */
   readonly held?: Hold
+  /** The newest backup, if an older one was restored. */
+  readonly bypassed?: Bypassed
   /** What is wrong with the restored backup, or with the kept files. */
   readonly problem?: string
   /** The time of the restored backup, in ms since 1970. */
@@ -124,6 +129,8 @@ export interface StepResult {
    * installed too.
    */
   readonly installedFile?: string
+  /** The config file that is in use after the recovery, which may have existed before. */
+  readonly configFile?: string
   /** Set if the service was started and its health checks passed. */
   readonly isHealthy?: true
 }

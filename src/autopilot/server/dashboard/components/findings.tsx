@@ -101,7 +101,8 @@ export function FindingItem(props: FindingItemProps) {
   const held = service.held.get(id)
   const tone = toneOfFinding(finding)
   const canIgnore = service.ignorable.has(id)
-  const restored = service.restored.get(id)
+  const endsWithRestore = finding.kind !== 'backup-bypassed'
+  const restored = endsWithRestore ? service.restored.get(id) : undefined
   const isRestored = restored !== undefined && (restored.target ?? '/') === '/'
   const advice = restored === undefined ? nextSteps : [restoredText(restored.target), ...nextSteps.slice(1)]
   // Hide the suggested `ack` and `ignore` commands if the user can click a button instead.

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Autopilot} from '../core/autopilot.js'
-import {StoredValue} from '../core/state/stored-value.js'
+import type {Autopilot} from './autopilot.js'
+import {StoredValue} from './state/stored-value.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 
 /** The contents of `Installation.destinationsFile`: values by name and key. */
@@ -12,9 +12,9 @@ const fileSchema = z.record(z.string(), z.record(z.string(), z.unknown()))
 type Contents = z.infer<typeof fileSchema>
 
 /**
- * Remembers which disk or repository belongs to a destination, both in the state database and in the config folder. A
- * scan cannot rebuild this knowledge, because an empty mount point looks like a new destination. Either record is
- * enough, so errors in reading or writing the file are ignored.
+ * Remembers IDs that a scan cannot rebuild, both in the state database and in the config folder. An example is the disk
+ * of a destination, because an empty mount point looks like a new destination. Either record is enough, so errors in
+ * reading or writing the file are ignored.
  */
 export class KnownIds<T> {
   readonly #stored: StoredValue<T>

@@ -1,1 +1,2 @@
 export function affectedBy(changed: readonly string[]): {dependents: string[]; tests: string[]}
+export function affectedTranscripts(changed: readonly string[]): string[]

@@ -1,5 +1,5 @@
 /**
- * Checks the format, rules, types and tests of the files that differ from main, including uncommitted and new ones.
+ * Checks the format, rules, types, tests and transcripts of the files that differ from main, also uncommitted and new ones.
  *
  *     npm run check
  *     npm run check -- origin/main    compares with another branch or commit
@@ -8,7 +8,7 @@ import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {affectedBy} from './affected.mjs'
+import {affectedBy, affectedTranscripts} from './affected.mjs'
 import {ROOT} from './suites.mjs'
 
 /** A change to one of these can make any file fail. */
@@ -50,10 +50,12 @@ function lint(step, [script, ...options], files, everything = []) {
 }
 
 const {dependents, tests} = affectedBy(changed)
+const transcripts = affectedTranscripts(changed)
 const sources = changed.filter((file) => /^src\/.*\.tsx?$/.test(file))
 const scripts = dependents.filter((file) => /\.[cm]?[jt]sx?$/.test(file))
 const mayBeIgnored = '--no-error-on-unmatched-pattern'
 const oxlint = ['node_modules/oxlint/bin/oxlint', '--type-aware', '--type-check', '--deny-warnings', mayBeIgnored]
+const mocha = 'node_modules/mocha/bin/mocha.js'
 
 lint('format', ['node_modules/oxfmt/bin/oxfmt', '--check', mayBeIgnored], changed)
 lint('types', oxlint, scripts)
@@ -62,9 +64,17 @@ lint('project rules', ['node_modules/eslint/bin/eslint.js', '--max-warnings=0'],
 lint('discarded results', ['scripts/lint/discarded-results.mjs'], sources)
 
 // Unit and contract tests load the sources.
-if (tests.some((test) => !/^test\/(?:contract|unit)\//.test(test))) run('build', 'scripts/build/build.mjs')
-if (tests.length > 0) run('tests', 'node_modules/mocha/bin/mocha.js', ['--reporter=dot', ...tests])
+const needsBuild = transcripts.length > 0 || tests.some((test) => !/^test\/(?:contract|unit)\//.test(test))
+if (needsBuild) run('build', 'scripts/build/build.mjs')
+
+if (tests.length > 0) run('tests', mocha, ['--reporter=dot', ...tests])
 else console.log('No quick test belongs to these files. For more: npm run lint, npm test, npm run test:integration')
+
+if (transcripts.length > 0) {
+  const player = 'test/integration/transcripts/transcripts.test.ts'
+  const titles = `^transcripts (?:${transcripts.join('|')}) `
+  run(`transcripts (${transcripts.join(', ')})`, mocha, ['--reporter=dot', '--fail-zero', '--grep', titles, player])
+}
 
 if (failed.length > 0) {
   console.error(`ERROR: these steps failed: ${failed.join(', ')}`)

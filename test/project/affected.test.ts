@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {affectedBy} from '../../scripts/test/affected.mjs'
+import {affectedBy, affectedTranscripts} from '../../scripts/test/affected.mjs'
 
 describe('the files that npm run check selects', () => {
   it('a service selects its unit test, and the commands that use it through other files', () => {
@@ -15,6 +15,22 @@ describe('the files that npm run check selects', () => {
       'test/integration/cli/every-command.test.ts',
     )
   })
+
+  for (const [file, transcripts] of [
+    ['src/commands/proxmox/snapshot/create.ts', ['snapshot']],
+    ['src/commands/proxmox/vm/migrate.ts', ['node']],
+    ['src/services/snapshot/create.ts', ['snapshot']],
+    ['src/domain/guest-config/config.ts', ['config']],
+    ['src/repositories/guest/snapshots.ts', ['guest', 'power', 'snapshot']],
+    ['src/autopilot/backup/scan.ts', ['autopilot']],
+    ['test/integration/transcripts/job.txt', ['job']],
+    ['test/integration/transcripts/denied.txt', []],
+    ['docs/guides/backup/setup.md', []],
+  ] as const) {
+    it(`${file} selects the transcripts of its topic`, () => {
+      expect(affectedTranscripts([file])).to.deep.equal(transcripts)
+    })
+  }
 
   it('a changed test selects itself, unless it needs real programs', () => {
     const test = 'test/integration/cli/help.test.ts'

@@ -33,8 +33,8 @@ describe('documents', () => {
   })
 
   it('the table of features names only code and tests that exist', () => {
-    const architecture = readFileSync(path.join(ROOT, 'ARCHITECTURE.md'), 'utf8')
-    const table = architecture.slice(architecture.indexOf('## Features'), architecture.indexOf('## Key types'))
+    const page = readFileSync(path.join(ROOT, 'docs/concepts/what-was-tested.md'), 'utf8')
+    const table = page.slice(page.indexOf('## Features'))
     const rows = table.split('\n').filter((line) => line.startsWith('| '))
     const pathsIn = (base: string, cell = '') => [...cell.matchAll(/`([^`]+)`/g)].map(([, name]) => `${base}/${name}`)
     const named = rows.flatMap((row) => [...pathsIn('src', row.split('|')[2]), ...pathsIn('test', row.split('|')[3])])

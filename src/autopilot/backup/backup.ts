@@ -154,10 +154,12 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const targets = services.map((service) => primaryTarget(autopilot.settings, service))
     const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
     const {results} = await super.executeRun(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
-    const updated = targets.flatMap((target) => {
+    const updated = []
+    for (const target of targets) {
       const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
-      return replica === undefined ? [] : {target, time: replica.receipt.time}
-    })
+      if (replica !== undefined) updated.push({target, time: replica.receipt.time})
+    }
+
     const maintained = await maintainPools(autopilot, run, updated)
     const completed = this.amend(run, results, (value, name) => {
       const maintenance = maintained.get(name)

@@ -77,19 +77,20 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const withCopies = results.map((result) => {
       const own = copied.filter(({target}) => target.startsWith(`${result.target}@`))
       if (!result.ok || own.length === 0) return result
-      const copies = own.flatMap((copy) => (copy.ok ? copy.value.place : []))
+      const copies = own.filter((copy) => copy.ok).map(({value}) => value.place)
       const copyWarnings = own.flatMap((copy) =>
         copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
       )
       const warnings = [...(result.value.warnings ?? []), ...copyWarnings]
       return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
     })
-    const failedCopies = copied.flatMap((copy) => {
-      if (copy.ok) return []
-      const target = due.find(({name}) => name === copy.target)
-      const isUnplugged = target !== undefined && copy.error.details?.['reason'] === 'folder-away'
-      return isUnplugged && !targetStatus(autopilot, target, autopilot.timing.now()).isOverdue ? [] : copy
-    })
+    const failedCopies = copied
+      .filter((copy) => !copy.ok)
+      .filter((copy) => {
+        const target = due.find(({name}) => name === copy.target)
+        const isUnplugged = target !== undefined && copy.error.details?.['reason'] === 'folder-away'
+        return !isUnplugged || targetStatus(autopilot, target, autopilot.timing.now()).isOverdue
+      })
     return {run, results: withCopies, failedCopies}
   }
 
@@ -134,7 +135,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
         !state.isRunning(target.name),
     )
     return [...new Set(behind.map(({destination}) => destination.name))].map((name) => {
-      const services = behind.flatMap(({destination, service}) => (destination.name === name ? service.name : []))
+      const services = behind.filter(({destination}) => destination.name === name).map(({service}) => service.name)
       return prose`${name} lacks the newest backup of ${services.join(', ')}; to copy it: ${homelab`autopilot backup copy --to ${name}`}`
     })
   }
@@ -173,10 +174,12 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   ): Promise<RunResult<CopyResult>> {
     const {autopilot} = this
     const {results} = await super.executeRun(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
-    const updated = targets.flatMap((target) => {
+    const updated = []
+    for (const target of targets) {
       const result = results.find((candidate) => candidate.target === target.name)
-      return result?.ok === true ? {target, time: Date.parse(result.value.time)} : []
-    })
+      if (result?.ok) updated.push({target, time: Date.parse(result.value.time)})
+    }
+
     const maintained = await maintainPools(autopilot, run, updated)
     const completed = this.amend(run, results, (value, name) => {
       const maintenance = maintained.get(name)
@@ -269,7 +272,10 @@ export function checkCopyable(
  * signed, so copying a backup planted by an attacker would make it look authentic.
  */
 function backupToCopy({catalog}: Autopilot, primary: BackupTarget): Receipt | undefined {
-  const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
+  const usable = catalog
+    .replicas(primary)
+    .filter((replica) => isUsable(assess(replica)))
+    .map(({receipt}) => receipt)
   if (catalog.owningJob(primary) !== undefined) return usable[0]
   return usable.find(({findings}) => findings !== undefined) ?? usable[0]
 }

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
@@ -206,14 +207,19 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
 
 /** Returns a line for each remote repository that says how much data verification downloads from it per month. */
 export function downloadLines(forecasts: readonly DestinationForecast[]): Prose[] {
-  return forecasts.flatMap(({destination, download, unknown}) => {
-    if (download === undefined) return []
-    const {fullBytes, nowBytes} = download
-    if (nowBytes === undefined || fullBytes === undefined)
-      return prose`${destination}: verifying backups downloads data. To see how much per month: ${homelab`autopilot estimate`}`
-    const notCountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
-    return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${notCountedNote}. To download less, change the read_back setting`
-  })
+  return compact(forecasts.map(downloadLine))
+}
+
+function downloadLine({destination, download, unknown}: DestinationForecast): Prose | undefined {
+  if (download === undefined) return undefined
+
+  const {fullBytes, nowBytes} = download
+  if (nowBytes === undefined || fullBytes === undefined) {
+    return prose`${destination}: verifying backups downloads data. To see how much per month: ${homelab`autopilot estimate`}`
+  }
+
+  const notCountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+  return `${destination}: verification downloads about ${formatSize(nowBytes)} per month, rising to ${formatSize(fullBytes)} as backups accumulate${notCountedNote}. To download less, change the read_back setting`
 }
 
 /**

@@ -34,12 +34,16 @@ export function knownBackups({catalog}: Autopilot, target: BackupTarget): Backup
   const holders = [...catalog.openFindings(name), {id: 'baseline', holds: catalog.history(name)?.baselines ?? []}].map(
     ({holds = [], id}) => ({id, held: holds.flatMap((hold) => heldReplicas(replicas, hold))}),
   )
-  return replicas.flatMap((replica) => {
+  const backups: Backup[] = []
+  for (const replica of replicas) {
     const backup = recordedBackup(name, replica)
-    if (backup === undefined) return []
-    const heldBy = holders.flatMap(({held, id}) => (held.includes(replica) ? id : []))
-    return withDestinationName(target, heldBy.length === 0 ? backup : {...backup, heldBy})
-  })
+    if (backup === undefined) continue
+
+    const heldBy = holders.filter(({held}) => held.includes(replica)).map(({id}) => id)
+    backups.push(withDestinationName(target, heldBy.length === 0 ? backup : {...backup, heldBy}))
+  }
+
+  return backups
 }
 
 /** Returns a service's newest usable backup at one destination, according to the local backup catalog. */
@@ -229,11 +233,14 @@ export function heldBackups(
   service: ServiceSettings,
 ): {readonly finding: StoredFinding; readonly backup: Backup}[] {
   const backups = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
-  return autopilot.catalog.openFindings(service.name).flatMap((finding) => {
+  const found = []
+  for (const finding of autopilot.catalog.openFindings(service.name)) {
     const held = backups.filter((backup) => backup.heldBy?.includes(finding.id) === true && isTrusted(backup))
     const backup = held.find(({run}) => run === finding.holds?.[0]?.run) ?? held[0]
-    return backup === undefined ? [] : {finding, backup}
-  })
+    if (backup !== undefined) found.push({finding, backup})
+  }
+
+  return found
 }
 
 /**

@@ -1,5 +1,6 @@
 import os from 'node:os'
 import {errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
@@ -209,23 +210,24 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
   const kept = keptBundleNotes(autopilot)
   if (state.activeRuns().size > 0) return kept
   const stored = settings.services.filter(({backup}) => backup).flatMap((service) => targetsOf(settings, service))
-  const outdated = bundleTargets(settings).flatMap((target) => {
+  const outdated = bundleTargets(settings).map((target) => {
     const {name} = target.destination
     const beside = stored.filter(({destination}) => destination.name === name)
     const backupTime = Math.max(...beside.flatMap((other) => newestIntact(autopilot, other)?.time ?? []))
-    if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return []
+    if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return undefined
+
     const where = destinationLabel(target)
     const newest = newestIntact(autopilot, target)
     const command = homelab`autopilot backup run ${target.service.name}`
     const checked = BUNDLE_CHECK.get(state, target.name)
-    if (checked === 'kept') return []
+    if (checked === 'kept') return undefined
     if (newest === undefined) return prose`${where} has no recovery bundle (config backup); to store it: ${command}`
+
     const validUntil = checked === 'failed' ? newest.time : Math.max(newest.time, checked ?? 0) + GRACE_MS
-    return backupTime > validUntil
-      ? prose`the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
-      : []
+    if (backupTime <= validUntil) return undefined
+    return prose`the recovery bundle (config backup) in ${where} is older than the other backups there; to update it: ${command}`
   })
-  return [...kept, ...outdated]
+  return [...kept, ...compact(outdated)]
 }
 
 /**

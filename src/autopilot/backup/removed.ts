@@ -25,7 +25,10 @@ export function removedService(name: string): ServiceSettings {
 
 /** Returns the removed services that the state database knows backups of. */
 export function removedServices({catalog, settings}: Autopilot): ServiceSettings[] {
-  return catalog.fileServices().flatMap((name) => (isUnused(settings, name) ? removedService(name) : []))
+  return catalog
+    .fileServices()
+    .filter((name) => isUnused(settings, name))
+    .map((name) => removedService(name))
 }
 
 /** Returns a removed service if any destination has backups of it. Undefined for a name that the config file uses. */

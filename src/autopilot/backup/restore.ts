@@ -251,7 +251,12 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
     const steps = this.autopilot.state.openRestores(name)
-    return steps.flatMap(({result, run}) => (result?.inPlace === undefined ? [] : {run, order: result}))
+    const restores = []
+    for (const {result, run} of steps) {
+      if (result?.inPlace !== undefined) restores.push({run, order: result})
+    }
+
+    return restores
   }
 
   /** Fails with `locked` if another service with the same files is being backed up or restored. */

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
@@ -161,7 +162,8 @@ function checkDistinct(
   target: BackupTarget,
   {replicas}: Listing,
 ): Result<void, Failure> {
-  const objects = new Set(replicas.flatMap(({objectId, origin}) => (origin === undefined ? (objectId ?? []) : [])))
+  const ownReplicas = replicas.filter(({origin}) => origin === undefined)
+  const objects = new Set(compact(ownReplicas.map(({objectId}) => objectId)))
   const same = targetsBefore(settings, target).find((other) =>
     catalog.replicas(other).some(({objectId = ''}) => objects.has(objectId)),
   )
@@ -196,7 +198,7 @@ function recordListing(
   }
 
   const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
-  const unlisted = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
+  const unlisted = compact(before.filter(({id}) => !listedIds.has(id)).map(({id}) => known.get(id)))
   const leftBehind = unlisted.filter(({receipt}) => isOnFormerStorage(receipt, listing))
   for (const {receipt} of leftBehind) catalog.forget(target, receipt.id)
   const gone = unlisted.filter((replica) => !leftBehind.includes(replica))
@@ -286,7 +288,8 @@ function recordDeletedReplicas(
   // not be treated as expired.
   const protectedIds = holds
     .flatMap((hold) => heldReplicas(replicas, hold))
-    .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
+    .filter(({protection}) => protection !== undefined)
+    .map(({receipt}) => receipt.id)
 
   for (const replica of newlyGone) {
     const {receipt} = replica

@@ -255,12 +255,14 @@ function dateChoices(candidates: readonly Candidate[], what: string): Choice[] {
   const isPath = what.startsWith('/')
   const foldersOf = ({missing}: Candidate) => (missing?.folders ?? []).filter(({path}) => isWithin(path, what))
   const hasFiles = candidates.flatMap(foldersOf).some(({files}) => files > 0)
-  return (isPath ? problemsLast(candidates) : candidates).flatMap((candidate) => {
+  const choices: Choice[] = []
+  for (const candidate of isPath ? problemsLast(candidates) : candidates) {
     const {backup} = candidate
     const folders = foldersOf(candidate)
     const files = folders.reduce((sum, folder) => sum + folder.files, 0)
     // A backup that would put back only empty folders is offered only if no other has files.
-    if (isPath && (hasFiles ? files === 0 : folders.length === 0)) return []
+    if (isPath && (hasFiles ? files === 0 : folders.length === 0)) continue
+
     const notes = [
       isPath && counted(files, 'missing file'),
       backup.from && `from ${backup.from}`,
@@ -268,6 +270,8 @@ function dateChoices(candidates: readonly Candidate[], what: string): Choice[] {
       problemOf(backup) && 'has a problem',
     ]
     const date = formatTime(backup.time)
-    return {value: backup.id, text: `${date}  ${notes.filter(Boolean).join(', ')}`.trimEnd()}
-  })
+    choices.push({value: backup.id, text: `${date}  ${notes.filter(Boolean).join(', ')}`.trimEnd()})
+  }
+
+  return choices
 }

@@ -19,8 +19,8 @@ export async function offerUpdates(
   if (!command.prompt.possible || (await isDeployed(autopilot))) return undefined
   const question = `Updates are off for ${service.name}. Turn them on?`
   if (!(await command.unwrap(command.prompt.confirm(question, '--no-input', true)))) return undefined
-  const selectors = ['context', 'file'].flatMap((name) =>
-    typeof flags[name] === 'string' ? `--${name}=${flags[name]}` : [],
-  )
+  const selectors = ['context', 'file']
+    .filter((name) => typeof flags[name] === 'string')
+    .map((name) => `--${name}=${flags[name]}`)
   return [service.name, ...selectors, ...(flags['local'] === true ? ['--local'] : [])]
 }

@@ -42,7 +42,9 @@ export function prepareEdit(
 
     const changed = edits.filter(({after, before}) => after !== before)
     // A file in services.d must define a service, so it goes with its last one.
-    const emptied = changed.flatMap(({after, file}) => (file !== main && valuesOf(after).length === 0 ? file : []))
+    const emptied = changed
+      .filter(({after, file}) => file !== main && valuesOf(after).length === 0)
+      .map(({file}) => file)
     const serviceTexts = new Map(edits.map(({after, file}) => [file, emptied.includes(file) ? undefined : after]))
     yield* loadAutopilot(environment, {...options, text: edits[0]!.after, serviceTexts}).mapErr((invalid): Failure => ({
       kind: 'refused',

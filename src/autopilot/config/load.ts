@@ -401,8 +401,11 @@ function remedyFor(path: readonly PropertyKey[]): string | undefined {
   const last = String(names.at(-1))
   if (last === 'type' && names.at(-2) === 'hypervisor') return `use "proxmox"; ${OTHER_HYPERVISORS}`
   if (last === 'type') {
-    if (names.includes('health_checks'))
-      return `use ${listed(CHECKS.flatMap(({settings, type}) => (settings === undefined ? [] : type)))}`
+    if (names.includes('health_checks')) {
+      const configurable = CHECKS.filter(({settings}) => settings !== undefined)
+      return `use ${listed(configurable.map(({type}) => type))}`
+    }
+
     return `use ${listed(names.includes('notifications') ? CHANNELS.map(({type}) => type) : [...SERVICES.map(({type}) => type), ...PRESET_NAMES])}`
   }
 

@@ -162,16 +162,29 @@ function missingFolderWarnings({repository, root}: BackupSettings, services: rea
  * Returns a warning for each health check in the `restore_testing` section that cannot run against a restored service.
  */
 function untestableCheckWarnings(service: ServiceSettings): string[] {
-  const {compose, name, restoreTest} = service
-  return (restoreTest?.checks ?? []).flatMap((check) => {
-    const reason = isInCluster(service)
-      ? insideCheck(check) === undefined &&
-        'this check needs a network, but the temporary guests of restore tests have none'
-      : compose === undefined
-        ? 'restore tests of file backups compare file contents and run no health checks'
-        : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
-    return reason === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${reason}`
-  })
+  const {name, restoreTest} = service
+  const warnings: string[] = []
+  for (const check of restoreTest?.checks ?? []) {
+    const reason = whyUntestable(service, check)
+    if (reason !== undefined) {
+      warnings.push(`the ${check.type} check in restore_testing of ${name} has no effect: ${reason}`)
+    }
+  }
+
+  return warnings
+}
+
+function whyUntestable(service: ServiceSettings, check: HealthCheck): string | undefined {
+  if (isInCluster(service)) {
+    const needsNetwork = insideCheck(check) === undefined
+    return needsNetwork ? 'this check needs a network, but the temporary guests of restore tests have none' : undefined
+  }
+
+  if (service.compose === undefined) {
+    return 'restore tests of file backups compare file contents and run no health checks'
+  }
+
+  return isProjectCheck(check) ? undefined : 'only http and tcp checks run in a restored Compose project'
 }
 
 /** Config keys for behavior that cannot be changed, each with the value that describes it and the reason. */
@@ -226,11 +239,11 @@ const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
 
 function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string[] {
   const update = service.update as Readonly<Record<string, unknown>> | undefined
-  const foreign = STRATEGY_KEYS.flatMap(([key, strategies]) =>
-    update?.[key] === undefined || strategies.includes(update['strategy']) ? [] : key,
+  const foreign = STRATEGY_KEYS.filter(
+    ([key, strategies]) => update?.[key] !== undefined && !strategies.includes(update['strategy']),
   )
   return [
-    ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
+    ...foreign.map(([key]) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
     ...(service['node'] === undefined
       ? []
       : [`the "node" key of ${name} has no effect: the autopilot detects which node a guest is on`]),

@@ -27,9 +27,11 @@ export function unmounted(folder: string, fstab: string, mounts: string): string
  */
 export function missingDisks(fstab: string, mounts: string): string[] {
   const mounted = new Set(mountsIn(mounts).map(({point}) => point))
-  return mountsIn(fstab).flatMap(({options, point}) =>
-    point.startsWith('/') && !mounted.has(point) && !options.split(',').includes('noauto') ? point : [],
-  )
+  return mountsIn(fstab)
+    .filter(
+      ({options, point}) => point.startsWith('/') && !mounted.has(point) && !options.split(',').includes('noauto'),
+    )
+    .map(({point}) => point)
 }
 
 /**
@@ -40,9 +42,9 @@ const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
 /** Returns the mount points of disks and network shares, excluding virtual filesystems such as /proc. */
 export function mountedDisks(mounts: string): string[] {
-  return mountsIn(mounts).flatMap(({point, source, type}) =>
-    /[/:]/.test(source) || DISK_TYPES.test(type) ? point : [],
-  )
+  return mountsIn(mounts)
+    .filter(({source, type}) => /[/:]/.test(source) || DISK_TYPES.test(type))
+    .map(({point}) => point)
 }
 
 interface Mount {

@@ -127,7 +127,7 @@ export class DoctorMonitor {
     )
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({code}) => code === 'node-offline')?.subject
-    const added = [...current].flatMap(([id, [worst]]) => (open.has(id) ? [] : worst!))
+    const added = [...current].filter(([id]) => !open.has(id)).map(([, [worst]]) => worst!)
     for (const finding of added) {
       const alert = {...doctorAlert(finding, offline), id: alertIdOf(finding, guests)}
       if (!outbox.isKnownByConsequence(alert)) outbox.queue(alert)

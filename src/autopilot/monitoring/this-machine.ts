@@ -78,12 +78,15 @@ function dropFoldersExcept(autopilot: Autopilot, roots: readonly (string | undef
 }
 
 function newestArchives({catalog}: Autopilot, root: string, targets: readonly BackupTarget[]): string[] {
-  return targets
-    .filter(({destination}) => destination.backup.backend === 'files')
-    .flatMap((target) => {
-      const [newest] = catalog.replicas(target)
-      return newest === undefined ? [] : `${root}/${target.service.name}/${newest.receipt.id}`
-    })
+  const archives: string[] = []
+  for (const target of targets) {
+    if (target.destination.backup.backend !== 'files') continue
+
+    const [newest] = catalog.replicas(target)
+    if (newest !== undefined) archives.push(`${root}/${target.service.name}/${newest.receipt.id}`)
+  }
+
+  return archives
 }
 
 function deviceOf(folder: string): number | undefined {

@@ -10,10 +10,14 @@ export const recipientOf = ({name}: Channel): string => `part of channel ${name}
 
 /** Returns a warning for each channel whose last delivery failed, even if no alert is queued any more. */
 export function channelWarnings({messages}: AutopilotState, channels: readonly Channel[]): Prose[] {
-  return messages.open('channel').flatMap(({name, turns}) => {
+  const warnings: Prose[] = []
+  for (const {name, turns} of messages.open('channel')) {
     const channel = channels.find((known) => name === nameOf(known) || name === recipientOf(known))
-    if (channel === undefined) return []
+    if (channel === undefined) continue
+
     const step = nextStep('To test the channel', homelab`autopilot notify ${channel.name}`)
-    return prose`alerts were not delivered to ${name}: ${turns.at(-1)?.text}. ${step}`
-  })
+    warnings.push(prose`alerts were not delivered to ${name}: ${turns.at(-1)?.text}. ${step}`)
+  }
+
+  return warnings
 }

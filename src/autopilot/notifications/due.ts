@@ -125,7 +125,7 @@ export function dueMessage(
   if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable')
     return compose('begins', texts, since())
 
-  const known = new Set(problems.flatMap((turn) => (turn.at <= sent.at ? reasonOf(turn) : [])))
+  const known = new Set(problems.filter((turn) => turn.at <= sent.at).map((turn) => reasonOf(turn)))
   const isNew = (turn: SubjectChange): boolean =>
     turn.at > sent.at && (turn.at - sent.sentAt >= REPEAT_MS || !known.has(reasonOf(turn)))
   const newTexts = problems.filter((turn) => isNew(turn)).map(({text}) => text)

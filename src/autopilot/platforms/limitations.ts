@@ -32,7 +32,7 @@ export async function findLimitations(autopilot: Autopilot): Promise<LimitationR
     {parallel: 4, signal: autopilot.signal},
   )
   const found = answers.flatMap((answer) => (answer.ok ? answer.value : []))
-  const problems = answers.flatMap((answer) => (answer.ok ? [] : answer))
+  const problems = answers.filter((answer) => !answer.ok)
   const warned = new Map<string, {text: Prose; names: Set<string>}>()
   for (const {limitation, service} of found) {
     const text = limitationText(limitation)

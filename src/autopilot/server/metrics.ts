@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {SEVERITIES} from '../../domain/finding.js'
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
@@ -140,9 +141,8 @@ export class Metrics {
     const services = this.facts.services().map((row) => ({...row, labels: {service: row.name}}))
     const {facts: cluster} = await this.cluster.latest(MAX_WAIT_MS)
     const nodes = cluster?.nodes ?? []
-    const audited = this.autopilot.catalog
-      .openFindings()
-      .flatMap(({audit, severity}) => (audit ? {code: audit.code, severity} : []))
+    const findings = this.autopilot.catalog.openFindings()
+    const audited = compact(findings.map(({audit, severity}) => audit && {code: audit.code, severity}))
     const auditGroups = groupBy(audited, ({code, severity}) => `${code} ${severity}`)
     const storages = (cluster?.storages ?? []).map((storage) => ({
       ...storage,

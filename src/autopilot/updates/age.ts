@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../core/settings/update.js'
 
 /**
@@ -36,7 +37,7 @@ export function delayOthers(
   updates: readonly AvailableUpdate[],
   isBlocked: (update: AvailableUpdate) => boolean,
 ): readonly AvailableUpdate[] {
-  const times = updates.flatMap(({waitingUntil: time}) => (time === undefined ? [] : Date.parse(time)))
+  const times = compact(updates.map(({waitingUntil}) => waitingUntil)).map(Date.parse)
   if (times.length === 0) return updates
   const readyAt = Math.max(...times)
   return updates.map((update) =>

@@ -50,10 +50,12 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   if (lastStatus !== undefined && ERROR_MARK.test(lastStatus))
     return fail('task-failed', `${HELPER_COMMAND} reported an error${outputSuffix}`)
 
-  const updates = lines.flatMap((line) => {
+  const updates = []
+  for (const line of lines) {
     const [, name, installed = '', available = ''] = NEW_VERSION.exec(line) ?? []
-    return name === undefined ? [] : {name, installed, available}
-  })
+    if (name !== undefined) updates.push({name, installed, available})
+  }
+
   if (updates.length > 0) return ok({warnings: [], updates})
   const isUnchanged =
     lines.some((line) => /No update (?:available|required)/.test(line)) &&

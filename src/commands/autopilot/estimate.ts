@@ -67,8 +67,8 @@ export default class AutopilotEstimate extends AutopilotCommand {
       onStart: (name) => this.progress.update(`estimate ${name}`),
     })
     this.progress.stop()
-    const known = results.flatMap((result) => (result.ok ? result.value : []))
-    const problems = results.flatMap((result) => (result.ok ? [] : failedLines(result)))
+    const known = results.filter((result) => result.ok).map(({value}) => value)
+    const problems = results.filter((result) => !result.ok).map(failedLines)
     const text = joinProse([estimateText(known, summary), ...problems], '\n')
     return showResults(this, results, services.length, {text}, {more: summary})
   }

@@ -28,7 +28,11 @@ export default class AutopilotRuns extends AutopilotCommand {
     const {state} = await this.open()
     if (args.run !== undefined) {
       const steps = this.unwrap(runSteps(state, args.run))
-      const hints = steps.flatMap(({result: {hint} = {}, service}) => (hint ? prose`${service}: ${hint as Prose}` : []))
+      const hints: Prose[] = []
+      for (const {result, service} of steps) {
+        if (result?.hint) hints.push(prose`${service}: ${result.hint as Prose}`)
+      }
+
       // Print the hints when the command closes, so that they appear below the table.
       if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(joinProse(['', ...hints], '\n')))
       const output = steps.map((step) => stepOutput(step))

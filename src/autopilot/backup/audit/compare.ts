@@ -78,11 +78,14 @@ export function carriedOverFaults(recorded: readonly StoredFinding[], audit: Aud
 
 /** The faults of a recorded finding, without those of deleted guests. */
 function faultsOf({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
-  return (audit?.faults ?? []).flatMap(({code, paths, reason, severity, vmid, volume}) => {
+  const faults: Fault[] = []
+  for (const {code, paths, reason, severity, vmid, volume} of audit?.faults ?? []) {
     const guest = guests.find((candidate) => candidate.vmid === vmid)
     const isDeleted = vmid !== undefined && guest === undefined
-    return isDeleted ? [] : {code, reason, severity, ...defined({guest, paths, volume, job: audit?.job})}
-  })
+    if (!isDeleted) faults.push({code, reason, severity, ...defined({guest, paths, volume, job: audit?.job})})
+  }
+
+  return faults
 }
 
 function isUnchecked(fault: Fault, {detected, facts, gaps}: Audit): boolean {

@@ -26,23 +26,31 @@ interface StorageFacts {
  */
 export function storageSettingFindings(autopilot: Autopilot, {guests, isRemoved, jobs}: StorageFacts): FindingDraft[] {
   const {backup, copies} = autopilot.settings
-  const pinned = guests.flatMap((guest) => {
+  const pinned = []
+  for (const guest of guests) {
     const service = serviceOfGuest(autopilot, guest)
     const setting = service && pinnedSetting(backup, service)
-    return service && setting ? {guest, name: service.name, setting} : []
-  })
+    if (service && setting) pinned.push({guest, name: service.name, setting})
+  }
+
   const isSavedTwice = (guest: Guest, storage: string): boolean => {
     const jobStorages = jobs.filter((job) => guestsOfJob(job, [guest]).length > 0).flatMap((job) => job.storage ?? [])
     const unplanned = jobStorages.filter((other) => !copies.some((copy) => copy.backup.storage === other))
     return !jobStorages.includes(storage) && unplanned.some((other) => !isRemoved(other))
   }
 
-  const drafts = [...groupBy(pinned, ({setting}) => setting.key).values()].flatMap((group) => {
+  const drafts: FindingDraft[] = []
+  for (const group of groupBy(pinned, ({setting}) => setting.key).values()) {
     const {setting} = group[0]!
-    if (isRemoved(setting.storage)) return removedFinding(setting)
+    if (isRemoved(setting.storage)) {
+      drafts.push(removedFinding(setting))
+      continue
+    }
+
     const names = group.filter(({guest}) => isSavedTwice(guest, setting.storage)).map(({name}) => name)
-    return names.length === 0 ? [] : doubleBackupFinding(setting, names)
-  })
+    if (names.length > 0) drafts.push(doubleBackupFinding(setting, names))
+  }
+
   const fallback = fallbackSetting(backup)
   return fallback !== undefined && isRemoved(fallback.storage) ? [...drafts, removedFinding(fallback)] : drafts
 }

@@ -18,18 +18,22 @@ export function reviewTakeovers(autopilot: Autopilot, facts: AuditFacts): void {
   const {catalog, settings, state, timing} = autopilot
   const jobs = scheduledJobs(facts.jobs, facts.nowMs)
   const guests = new Map(facts.audited.map(({guest}) => [serviceOfGuest(autopilot, guest), guest]))
-  const changes = settings.services.flatMap((service) => {
+  const changes = []
+  for (const service of settings.services) {
     const {backup, name} = service
     const guest = guests.get(service)
     // The guest may only be hidden by an offline node. Closing its notice would repeat the alert later.
-    if (backup && guest === undefined) return []
+    if (backup && guest === undefined) continue
+
     const job = guest && jobs.find((candidate) => guestsOfJob(candidate, [guest]).length > 0)
     if (job !== undefined) LAST_JOB.set(state, name, job.id)
+
     const formerJob = LAST_JOB.get(state, name)
     const isTakenOver = backup && job === undefined && makesBackups(autopilot, service)
     const drafts = isTakenOver && formerJob !== undefined ? [takeoverNotice(name, formerJob)] : []
-    return reconcile(catalog.findings(name), {service: name, codes: ['taken-over']}, drafts, timing.now())
-  })
+    changes.push(reconcile(catalog.findings(name), {service: name, codes: ['taken-over']}, drafts, timing.now()))
+  }
+
   applyFindings(autopilot, {
     current: changes.flatMap(({current}) => current),
     opened: changes.flatMap(({opened}) => opened),

@@ -75,10 +75,13 @@ export function countsAsProblem({isCritical, severity}: Pick<StoredFinding, 'isC
 
 /** Returns the labels to show beside the state of a service, such as `2 warnings`. */
 export function findingCounts(findings: readonly Pick<StoredFinding, 'severity'>[] = []): string[] {
-  return ['warning', 'notice'].flatMap((severity) => {
+  const counts: string[] = []
+  for (const severity of ['warning', 'notice']) {
     const count = findings.filter((finding) => finding.severity === severity).length
-    return count === 0 ? [] : counted(count, severity)
-  })
+    if (count > 0) counts.push(counted(count, severity))
+  }
+
+  return counts
 }
 
 /** Only a notice can be acknowledged. A problem or a warning is a condition, which lasts until its cause is gone. */

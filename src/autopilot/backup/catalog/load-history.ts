@@ -34,9 +34,12 @@ export function untestedDumps(
   service: string,
   backup: Receipt | undefined,
 ): {readonly database: string; readonly reason: string}[] {
-  return dumpedDatabases(backup).flatMap(({name}) => {
+  const untested = []
+  for (const {name} of dumpedDatabases(backup)) {
     const {failure, loaded, obstacle} = loadHistory(store, service, name)
     const reason = obstacle ?? ((loaded ?? failure) === undefined ? 'no test has run yet' : undefined)
-    return reason === undefined ? [] : {database: name, reason}
-  })
+    if (reason !== undefined) untested.push({database: name, reason})
+  }
+
+  return untested
 }

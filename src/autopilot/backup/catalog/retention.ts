@@ -27,17 +27,25 @@ interface RetentionRules {
 export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
   const {holds, retention, timeZone, until} = rules
   if (keepsAll(retention)) return []
-  const counted = replicas.flatMap((replica) => {
+  const counted = []
+  for (const replica of replicas) {
     const {condition, hasChanged, isUncertain} = assess(replica)
-    if (condition === 'missing' || hasChanged || isUncertain || replica.receipt.time > until) return []
-    const group = isUsable({condition}) ? 'good' : 'bad'
-    return {replica, condition, group, time: replica.receipt.time / 1000, protected: replica.protection === 'user'}
-  })
+    if (condition === 'missing' || hasChanged || isUncertain || replica.receipt.time > until) continue
 
-  const intact = counted.flatMap(({condition, replica}) => (condition === 'ok' ? replica : []))
-  const complete = counted.flatMap(({group, replica}) =>
-    group === 'good' && !problemOf(replica.receipt) ? replica : [],
-  )
+    const group = isUsable({condition}) ? 'good' : 'bad'
+    counted.push({
+      replica,
+      condition,
+      group,
+      time: replica.receipt.time / 1000,
+      protected: replica.protection === 'user',
+    })
+  }
+
+  const intact = counted.filter(({condition}) => condition === 'ok').map(({replica}) => replica)
+  const complete = counted
+    .filter(({group, replica}) => group === 'good' && !problemOf(replica.receipt))
+    .map(({replica}) => replica)
   const kept = new Set([newest(intact), newest(complete), ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
   const removed = new Set(
     decideRetention(counted, retention, timeZone)

@@ -478,14 +478,18 @@ function evidenceOf({catalog}: CatalogView, target: BackupTarget, {evidence, new
   const noun = target.destination.isPrimary ? 'backup' : 'copy'
   const where = defined({where: address})
   if (evidence.length === 0) return seenAt === undefined ? [] : [{what: `no ${noun}`, ...where, at: iso(seenAt)}]
-  return evidence.flatMap((observation) => {
-    const at = iso(observation.at)
-    if (observation.kind === 'scanned')
-      return {what: newest ? `${noun} ${newest.id}` : `no intact ${noun}`, ...where, at}
-    if (observation.kind === 'scan-failed') return []
-    if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
-    return {what: `${noun} was ${observation.kind}`, ...where, at}
-  })
+
+  return evidence
+    .filter(({kind}) => kind !== 'scan-failed')
+    .map((observation) => {
+      const at = iso(observation.at)
+      if (observation.kind === 'scanned') {
+        return {what: newest ? `${noun} ${newest.id}` : `no intact ${noun}`, ...where, at}
+      }
+
+      if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
+      return {what: `${noun} was ${observation.kind}`, ...where, at}
+    })
 }
 
 function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {

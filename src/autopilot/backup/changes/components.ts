@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -75,17 +76,23 @@ export function inspectComponents(context: ComponentContext): FindingDraft[] {
   const {components, open, previous} = context
   const lasting = open.flatMap((finding) => continued(finding, context) ?? [])
   const isReported = (name: string) => lasting.some((finding) => componentOf(finding) === name)
-  const present = components.flatMap((component) => {
+  const present = components.map((component) => {
     if (component.problem !== undefined) return problemFinding(component, context)
-    if (isReported(component.name)) return []
-    return (component.leftOut === undefined ? emptyFinding : excludedFinding)(component, context) ?? []
+    if (isReported(component.name)) return undefined
+
+    return (component.leftOut === undefined ? emptyFinding : excludedFinding)(component, context)
   })
   const departed = newDepartures(context).filter((name) => !isReported(name))
   const missing = (previous?.components ?? [])
     .filter(({name}) => !components.some((component) => component.name === name) && !isReported(name))
     .filter((component) => !departed.includes(component.name) && isMissing(component, context))
     .map(({name}) => missingFinding(name, previous!, context))
-  return [...lasting, ...present, ...missing, ...departed.map((name) => removedNotice(name, previous!, context))]
+  return [
+    ...lasting,
+    ...compact(present),
+    ...missing,
+    ...departed.map((name) => removedNotice(name, previous!, context)),
+  ]
 }
 
 /** Returns what becomes of a recorded finding about a component. Undefined if it has ended. */

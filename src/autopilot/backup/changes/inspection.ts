@@ -65,7 +65,7 @@ function applyRules(input: InspectionInput): Inspection {
   // If the previous file list is unreadable, the next backup reports the new patterns.
   const exclude = previous === undefined || context.comparisonWith(previous) ? service.exclude : reported
 
-  const replaced = componentFindings.flatMap((draft) => (draft.code === 'component-empty' ? componentOf(draft)! : []))
+  const replaced = componentFindings.filter(({code}) => code === 'component-empty').map((draft) => componentOf(draft)!)
   const contents =
     files === undefined
       ? inspectSize(context, history, current.sizeBytes)
@@ -106,9 +106,9 @@ function contextOf(input: InspectionInput): InspectionContext {
   )
   const roots = [...new Set(sources.flatMap((component) => pathsOf(component)))]
   const isVolatile = skipTest(service.volatile ?? [], roots, previousFiles ?? files)
-  const intended = components.flatMap(({isIntended, name}) =>
-    isIntended && service.notBackedUp?.includes(name) ? name : [],
-  )
+  const intended = components
+    .filter(({isIntended, name}) => isIntended && service.notBackedUp?.includes(name))
+    .map(({name}) => name)
   const unchecked = [...pathsCheckedByRows(components, earlier), ...intended]
   const isSkipped = (path: string) =>
     isVolatile(path) || isWithinAny(path, unchecked) || parentOf(path) === METADATA_FOLDER

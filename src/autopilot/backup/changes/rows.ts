@@ -98,13 +98,18 @@ function lossOf(name: string, earlier: Receipt['components'], later: Receipt['co
     return loss && `has ${loss}`
   }
 
-  const losses = before.databases.flatMap((was) => {
-    const is = now.databases!.find((database) => database.name === was.name)
+  const losses: string[] = []
+  for (const was of before.databases) {
+    const is = now.databases.find((database) => database.name === was.name)
     const label = `database ${quotedPath(was.name)}`
-    if (is === undefined) return was.rows === 0 ? [] : `${label} is gone, with its ${counted(was.rows, 'row')}`
-    const loss = rowLoss(was, is)
-    return loss === undefined ? [] : `${label} has ${loss}`
-  })
+    if (is !== undefined) {
+      const loss = rowLoss(was, is)
+      if (loss !== undefined) losses.push(`${label} has ${loss}`)
+    } else if (was.rows !== 0) {
+      losses.push(`${label} is gone, with its ${counted(was.rows, 'row')}`)
+    }
+  }
+
   const more = losses.length > MAX_LISTED ? `; and ${losses.length - MAX_LISTED} more` : ''
   return losses.length === 0 ? undefined : `lost data (${losses.slice(0, MAX_LISTED).join('; ')}${more})`
 }

@@ -60,7 +60,9 @@ export function statusNotes(
     ...downServiceLines(services),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
-    ...services.flatMap(({name, updateWarning}) => (updateWarning === undefined ? [] : `${name}: ${updateWarning}`)),
+    ...services
+      .filter(({updateWarning}) => updateWarning !== undefined)
+      .map(({name, updateWarning}) => `${name}: ${updateWarning}`),
   ]
   const paragraphs = [backUpLines(services), ...findingParagraphs(services, shown), ...others, remarks]
   return paragraphs.filter((lines) => lines.length > 0).map((lines) => joinProse(lines, '\n'))
@@ -96,9 +98,9 @@ function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */
 function notTestableLines(services: readonly ServiceStatus[]): Prose[] {
-  return services.flatMap(({name, notTestable}) =>
-    notTestable ? prose`the last test of ${name} proved nothing: ${notTestable}` : [],
-  )
+  return services
+    .filter(({notTestable}) => notTestable)
+    .map(({name, notTestable}) => prose`the last test of ${name} proved nothing: ${notTestable}`)
 }
 
 /**
@@ -204,7 +206,7 @@ export async function reportUnprotected(
   unprotected: readonly {readonly lost: string; readonly service: string}[],
 ): Promise<void> {
   for (const lost of new Set(unprotected.map((entry) => entry.lost))) {
-    const names = unprotected.flatMap((entry) => (entry.lost === lost ? entry.service : []))
+    const names = unprotected.filter((entry) => entry.lost === lost).map(({service}) => service)
     await command.warning(
       prose`${names.join(', ')}: all backups would be lost together with ${lost}; to add another destination: ${homelab`autopilot add copy`}`,
     )

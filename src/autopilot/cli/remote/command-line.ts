@@ -1,5 +1,6 @@
 import type {Interfaces} from '@oclif/core'
 
+import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 
 /** The command that the user typed, after parsing. */
@@ -73,12 +74,15 @@ export function localPathFlag({definitions, flags}: TypedCommand): string | unde
 
 /** Returns the arguments for running the same command in the deployed container. */
 export function remoteArguments({definitions, flags, id, jsonFields, tokens}: TypedCommand): string[] {
-  const options = tokens.flatMap(({flag, input}) => {
-    if (flag === undefined || SELECTORS.has(flag)) return []
-    if (flag === 'json' && jsonFields !== undefined) return `--json=${jsonFields.join(',')}`
-    if (definitions[flag]?.type === 'option') return `--${flag}=${input}`
-    return flags[flag] === false ? `--no-${flag}` : `--${flag}`
-  })
+  const options: string[] = []
+  for (const {flag, input} of tokens) {
+    if (flag === undefined || SELECTORS.has(flag)) continue
+
+    if (flag === 'json' && jsonFields !== undefined) options.push(`--json=${jsonFields.join(',')}`)
+    else if (definitions[flag]?.type === 'option') options.push(`--${flag}=${input}`)
+    else options.push(flags[flag] === false ? `--no-${flag}` : `--${flag}`)
+  }
+
   const args = tokens.filter(({type}) => type === 'arg').map(({input}) => input)
   const needsSeparator = args.some((arg) => arg.startsWith('-'))
   return [...id.split(':'), ...(needsSeparator ? [...options, '--', ...args] : [...args, ...options])]
@@ -92,6 +96,9 @@ export function remoteVariables(
   {definitions}: TypedCommand,
   env: Readonly<Record<string, string | undefined>>,
 ): string[] {
-  const ofFlags = Object.entries(definitions).flatMap(([name, flag]) => (SELECTORS.has(name) ? [] : (flag.env ?? [])))
-  return [...ofFlags, 'FORCE_COLOR', 'NO_COLOR', 'TERM'].flatMap((name) => (env[name] ? `${name}=${env[name]}` : []))
+  const forwarded = Object.entries(definitions).filter(([name]) => !SELECTORS.has(name))
+  const ofFlags = compact(forwarded.map(([, flag]) => flag.env))
+  return [...ofFlags, 'FORCE_COLOR', 'NO_COLOR', 'TERM']
+    .filter((name) => env[name])
+    .map((name) => `${name}=${env[name]}`)
 }

@@ -33,9 +33,12 @@ export function programEnvironment(all: Variables, more: readonly string[] = [])
 /** Returns the environment variables that only restic may receive: `RESTIC_*` and cloud storage credentials. */
 export function storageVariables(all: Variables): Readonly<Record<string, string>> {
   const isForRestic = (name: string): boolean => name.startsWith('RESTIC_') || isStorageLogin(name)
-  return Object.fromEntries(
-    Object.entries(all).flatMap(([name, value]) => (isForRestic(name) && value !== undefined ? [[name, value]] : [])),
-  )
+  const variables: Record<string, string> = {}
+  for (const [name, value] of Object.entries(all)) {
+    if (isForRestic(name) && value !== undefined) variables[name] = value
+  }
+
+  return variables
 }
 
 /** True if an environment variable holds credentials for a restic storage backend. */

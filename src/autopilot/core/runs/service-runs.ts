@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {withNamesake} from '../settings/known-guest.js'
 import {monitored} from '../settings/monitored.js'
 import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
@@ -172,7 +173,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     state.transaction(() => {
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
-      const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
+      const recovered = compact(results.filter((result) => result.ok).map(({target}) => missed.get(target)))
       // If a job that failed during an outage has now succeeded, notify the user that the outage is over. Do not leave
       // this to monitoring, which may be turned off.
       for (const name of new Set(recovered)) {

@@ -150,7 +150,7 @@ export function nextGuests(
       ...known,
       isGone: known.isGone || seen.some(({vmid}) => vmid === known.vmid) || isDeleted(known.vmid),
     }))
-  const wasGone = new Set(before.flatMap(({isGone, service}) => (isGone ? service : [])))
+  const wasGone = new Set(before.filter(({isGone}) => isGone).map(({service}) => service))
   return withServiceNames([...absent, ...present], listed, wasGone)
 }
 
@@ -197,7 +197,7 @@ function withServiceNames(
   })
   // If a new guest has taken over the service name of a deleted guest, drop the deleted guest's record. The new guest
   // then inherits the service's backups.
-  const inUse = new Set(named.flatMap(({isGone, service}) => (isGone ? [] : service)))
+  const inUse = new Set(named.filter(({isGone}) => !isGone).map(({service}) => service))
   return named.filter(({isGone, service}) => !isGone || !inUse.has(service))
 }
 

@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
@@ -206,5 +207,5 @@ function textOf(group: readonly Notification[]): string {
     (line) => line !== first.nextStep && others.every(({text}) => text.includes(line)),
   )
   const affected = `Affected: ${nameList(group.map(({service}) => service))}`
-  return [...shared, affected, first.nextStep ?? []].flat().join('\n')
+  return compact([...shared, affected, first.nextStep]).join('\n')
 }

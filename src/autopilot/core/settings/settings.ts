@@ -1,4 +1,5 @@
 import type {Result, ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {ApprovedProject} from '../../../domain/access/approved-project.js'
 import type {Retention} from '../../../domain/backup/retention.js'
 import type {Failure} from '../../../domain/failure.js'
@@ -400,9 +401,13 @@ export function pluginsOf({channels, monitoring, services}: AutopilotSettings): 
     ...services.map(({update}) => update),
     ...monitoring.services.flatMap(({checks}) => checks),
   ]
-  return users.flatMap((user) =>
-    user !== undefined && 'plugin' in user ? ((user.plugin as Plugin | undefined) ?? []) : [],
-  )
+
+  const plugins: Plugin[] = []
+  for (const user of compact(users)) {
+    if ('plugin' in user && user.plugin) plugins.push(user.plugin as Plugin)
+  }
+
+  return plugins
 }
 
 export const PRIORITIES = ['high', 'normal', 'low'] as const

@@ -241,9 +241,8 @@ export class Messages {
     // Ignore a "send after" time (`notBefore`) that is implausibly far in the future. It came from a wrong clock, so
     // the notification is due now.
     const isLater = ({notBefore}: StoredNotification): boolean => notBefore > now && notBefore <= until
-    const busy = new Set(
-      waiting.flatMap((notification) => (notification.isHeld && isLater(notification) ? notification.channel : [])),
-    )
+    const held = waiting.filter((notification) => notification.isHeld && isLater(notification))
+    const busy = new Set(held.map(({channel}) => channel))
     const due = waiting.filter((notification) => !busy.has(notification.channel) && !isLater(notification))
     const sql = 'update outbox set not_before = ?, holder = ? where channel = ? and id = ?'
     const self = due.length === 0 ? null : processIdentity(this.processId)

@@ -81,7 +81,7 @@ export class StorageEstimates {
       return this.estimate(service, isQuick)
     }
     const results = await fanOut(services, ({name}) => name, estimate, {parallel: 1, signal})
-    const estimates = results.flatMap((result) => (result.ok ? result.value : []))
+    const estimates = results.filter((result) => result.ok).map(({value}) => value)
     const total = totalOf(estimates)
     const destinations = await forecastDestinations(this.autopilot, this.#needs)
     const deduplication = isQuick

@@ -2,6 +2,7 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Result, ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {sha256Of} from '../../core/programs/streams.js'
@@ -133,13 +134,14 @@ export class RepositoryFolder {
   }
 
   #filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {
-    const files = this.within(prefix === undefined ? [kind] : [kind, prefix], (folder) =>
-      folder.names().flatMap((id) => {
-        const stats = /^[\da-f]{64}$/.test(id) && id.startsWith(prefix ?? '') ? folder.stat(id) : undefined
-        return stats === undefined ? [] : {id, kind, changedAt: stats.ctimeMs, sizeBytes: stats.size}
-      }),
-    )
-    return files ?? []
+    const files = this.within(prefix === undefined ? [kind] : [kind, prefix], (folder) => {
+      const ids = folder.names().filter((id) => /^[\da-f]{64}$/.test(id) && id.startsWith(prefix ?? ''))
+      return ids.map((id) => {
+        const stats = folder.stat(id)
+        return stats && {id, kind, changedAt: stats.ctimeMs, sizeBytes: stats.size}
+      })
+    })
+    return compact(files ?? [])
   }
 
   async #isDamaged(file: StoredFile): Promise<boolean> {

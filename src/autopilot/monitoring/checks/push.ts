@@ -37,5 +37,5 @@ export const push: CheckKind = {
 
 /** Returns the names of the services that have a push check, which waits for a user's script to check in. */
 export function pushServices({monitoring}: AutopilotSettings): string[] {
-  return monitoring.services.flatMap(({checks, name}) => (checks.some(({type}) => type === push.type) ? name : []))
+  return monitoring.services.filter(({checks}) => checks.some(({type}) => type === push.type)).map(({name}) => name)
 }

@@ -52,9 +52,11 @@ function isColdCopy({database, method, problem}: DatabaseCapture, previous: read
  */
 export function manifestOf(outcomes: readonly DatabaseCapture[]): Manifest | undefined {
   const dumps = outcomes.flatMap(({dump}) => dump ?? [])
-  const sqlite = outcomes.flatMap(({database, method, tables}) =>
-    method === 'copy' && tables !== undefined ? {path: database.name, tables} : [],
-  )
+  const sqlite = []
+  for (const {database, method, tables} of outcomes) {
+    if (method === 'copy' && tables !== undefined) sqlite.push({path: database.name, tables})
+  }
+
   return dumps.length + sqlite.length === 0 ? undefined : {dumps, sqlite}
 }
 

@@ -30,9 +30,9 @@ export function withSession<T>(
   const {declared, name, path} = database
   const image = declared?.image
   if (path !== undefined) {
-    const attempts = writers.flatMap((writer) =>
-      writer.path === undefined ? [] : () => inContainer(writer, writer.path!),
-    )
+    const attempts = writers
+      .filter((writer) => writer.path !== undefined)
+      .map((writer) => () => inContainer(writer, writer.path!))
     return firstSuccess([...attempts, () => onHost(path)]).andThen(use)
   }
 

@@ -287,7 +287,8 @@ function testSqlite(
   const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0
   return safeTry(async function* () {
     const found = yield* findDatabases({paths: [root], exclude: [], excludedPaths: []}, host.programs)
-    const files = new Set([...recorded.keys(), ...found.flatMap(({engine, name}) => (engine === 'sqlite' ? name : []))])
+    const sqliteFiles = found.filter(({engine}) => engine === 'sqlite').map(({name}) => name)
+    const files = new Set([...recorded.keys(), ...sqliteFiles])
     const unchecked = new Set<string>()
     let checked = 0
     for (const file of files) {

@@ -136,7 +136,7 @@ function missingMetadata({message}: Failure): Component {
 function databasesOf(sources: Sources, previous: readonly Component[]): ResultAsync<Database[], Failure> {
   const {programs, selection, service} = sources
   const {databases: declared = [], host, name, sqlite} = service
-  const knownFiles = previous.flatMap((component) => (component.database?.engine === 'sqlite' ? component.name : []))
+  const knownFiles = previous.filter(({database}) => database?.engine === 'sqlite').map((component) => component.name)
   return safeTry(async function* () {
     const outside = declared.find(
       ({path}) => path !== undefined && !selection.paths.some((root) => isWithin(path, root)),

@@ -60,13 +60,16 @@ export function pluginLimitations(
   {programs}: Autopilot,
 ): ResultAsync<readonly Limitation[], Failure> {
   const host = new PluginHost(plugin!, programs)
-  return host.call('capabilities').map(({actions}) =>
-    LIMITATIONS.flatMap(({feature, purpose, remedy}) => {
+  return host.call('capabilities').map(({actions}) => {
+    const limitations: Limitation[] = []
+    for (const {feature, purpose, remedy} of LIMITATIONS) {
       const needed: readonly Action[] = FEATURES[feature]
       const missing = needed.filter((action) => !actions.includes(action))
-      return missing.length === 0 ? [] : {feature, text: host.cannot(purpose, missing), remedy}
-    }),
-  )
+      if (missing.length > 0) limitations.push({feature, text: host.cannot(purpose, missing), remedy})
+    }
+
+    return limitations
+  })
 }
 
 /** Returns why a guest is not running, or undefined if it is. The plugin is killed when `signal` is aborted. */

@@ -236,7 +236,7 @@ function dropReplaced(
   restored: RestoreResult,
 ): ResultAsync<RestoreResult, Failure> {
   const replaced = replacedName(guest, staged)
-  const saved = new Set(backup.components?.flatMap(({leftOut, name}) => (leftOut === undefined ? name : [])))
+  const saved = new Set(backup.components?.filter(({leftOut}) => leftOut === undefined).map(({name}) => name))
   const kept = (reason: string): RestoreResult => ({
     ...restored,
     warnings: [`the previous guest is kept as ${replaced}, because ${reason}`],

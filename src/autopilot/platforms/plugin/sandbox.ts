@@ -27,10 +27,12 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
     form: 'stream',
     list: (isSelected) =>
       host.guests().map((guests) =>
-        guests.flatMap((guest) => {
-          const run = TEST_GUEST.exec(guest)?.[1]
-          return run !== undefined && isSelected(run) ? testGuest(host, guest) : []
-        }),
+        guests
+          .filter((guest) => {
+            const run = TEST_GUEST.exec(guest)?.[1]
+            return run !== undefined && isSelected(run)
+          })
+          .map((guest) => testGuest(host, guest)),
       ),
     prepare: () => host.require(FEATURES['restore-test'], 'test restores').map(() => ({silent: NO_PROGRAMS})),
     restore: (run, {backup, open}) =>

@@ -105,9 +105,8 @@ export class AutopilotInventory extends Service {
    */
   draft(wanted?: string, isLeftOut: (guest: Guest) => boolean = () => false): ResultAsync<AutopilotDraft, Failure> {
     return this.cluster.resources().andThen((resources) => {
-      const names = new Set(
-        resources.storages.flatMap((candidate) => (candidate.content.includes('backup') ? candidate.storage : [])),
-      )
+      const backupStorages = resources.storages.filter(({content}) => content.includes('backup'))
+      const names = new Set(backupStorages.map(({storage}) => storage))
       const guests = resources.guests.filter((guest) => !isLeftOut(guest))
       return wanted === undefined || names.has(wanted)
         ? this.withCoverage({...resources, guests}).map((facts) => draftOf(facts, wanted, []))

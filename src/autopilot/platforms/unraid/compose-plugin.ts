@@ -59,7 +59,10 @@ export function readComposePlugin(
     while (records.length >= 4) {
       const [folder = '', title = '', envFile = '', lines = ''] = records.splice(0, 4)
       const name = (title || posix.basename(folder)).replaceAll(/[ .-]/g, '_').toLowerCase()
-      const paths = lines.split('\n').flatMap((line) => (line.startsWith('/') ? posix.resolve(line) : []))
+      const paths = lines
+        .split('\n')
+        .filter((line) => line.startsWith('/'))
+        .map((line) => posix.resolve(line))
       const isOverride = (file: string): boolean => posix.basename(file).includes('.override.')
       const files = [...paths.filter((file) => !isOverride(file)).sort(), ...paths.filter((file) => isOverride(file))]
       const envFiles = envFile.startsWith('/') ? [posix.resolve(envFile)] : []

@@ -92,8 +92,9 @@ export function describeDefinition(server: Server, name: string): ResultAsync<st
     const entries = trimmedLines(list).map((line) => line.split(/\s+/))
     const position = entries.findIndex(([entry]) => entry === name)
     const wait = entries[position]?.[1] ?? ''
+    const earlier = entries.slice(0, position).map(([entry = '']) => entry)
     const autostart = {
-      after: entries.slice(0, position).flatMap(([entry = '']) => (CONTAINER_NAME.test(entry) ? entry : [])),
+      after: earlier.filter((entry) => CONTAINER_NAME.test(entry)),
       ...(/^\d{1,9}$/.test(wait) && {waitSeconds: Number(wait)}),
     }
     const file = FILE_NAME.test(template.file) ? template.file : `my-${name}.xml`

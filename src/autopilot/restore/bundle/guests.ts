@@ -1,4 +1,5 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {maskSavedConfig} from '../../../domain/backup/saved-config.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -62,6 +63,7 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
       async (service) => ok({guest: await describe(service)}),
       {parallel: READS, signal},
     )
-    return ok(results.flatMap((result) => (result.ok ? (result.value.guest ?? []) : [])))
+    const described = results.filter((result) => result.ok).map(({value}) => value.guest)
+    return ok(compact(described))
   })
 }

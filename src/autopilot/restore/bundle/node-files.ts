@@ -48,10 +48,13 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
 
 /** Parses the system files of a node, as printed by the `PRINT_FILES` script. Files with unusual names are skipped. */
 export function parseNodeFiles(node: string, output: string): NodeFile[] {
-  return output.split('\n').flatMap((line) => {
+  const files: NodeFile[] = []
+  for (const line of output.split('\n')) {
     const [, path, base64 = ''] = LINE.exec(line) ?? []
-    return path === undefined ? [] : {node, path, base64}
-  })
+    if (path !== undefined) files.push({node, path, base64})
+  }
+
+  return files
 }
 
 /**

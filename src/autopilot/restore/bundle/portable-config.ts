@@ -132,10 +132,7 @@ function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
       const parent = ancestors.at(-1)
       if (!isMap(parent) || isMap(pair.value)) return
       if (isSeq(pair.value) && !pair.value.items.every((item) => isScalar(item))) return
-      const keys = [...ancestors, pair].flatMap((node, index, all) => {
-        if (isPair(node)) return keyOf(node)
-        return isSeq(node) ? String(node.items.indexOf(all[index + 1])) : []
-      })
+      const keys = keyPath([...ancestors, pair])
       const key = keyOf(pair)
       const channel = keys.includes('notifications')
         ? CHANNELS.find(({type}) => type === parent.get('type'))
@@ -158,6 +155,17 @@ function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
     },
   })
   return fields
+}
+
+/** Returns the keys and list indexes that lead along a chain of nested YAML nodes. */
+function keyPath(nodes: readonly unknown[]): string[] {
+  const keys: string[] = []
+  for (const [index, node] of nodes.entries()) {
+    if (isPair(node)) keys.push(keyOf(node))
+    else if (isSeq(node)) keys.push(String(node.items.indexOf(nodes[index + 1])))
+  }
+
+  return keys
 }
 
 const repositoryIn = ({repository = ''}: {readonly repository?: unknown}): string => String(repository)

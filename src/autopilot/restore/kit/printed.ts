@@ -81,7 +81,10 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
  * nodes.
  */
 export function unprintedKeys({state}: Autopilot, storages: readonly StorageDefinition[]): string[] {
-  return storages.flatMap(({options: {'encryption-key': key}, storage}) =>
-    key === undefined || PRINTED_KEY.get(state, storage) === String(key) ? [] : storage,
-  )
+  return storages
+    .filter(({options, storage}) => {
+      const key = options['encryption-key']
+      return key !== undefined && PRINTED_KEY.get(state, storage) !== String(key)
+    })
+    .map(({storage}) => storage)
 }

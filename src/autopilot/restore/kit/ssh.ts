@@ -1,5 +1,6 @@
 import os from 'node:os'
 import path from 'node:path'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
@@ -42,12 +43,13 @@ export async function sshInKit(
   }
   const valuesOf = await settingsOf(words, programs)
   const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
-    valuesOf(key).flatMap((value) => (value === known[key] ? [] : `${key} ${value}`)),
+    valuesOf(key)
+      .filter((value) => value !== known[key])
+      .map((value) => `${key} ${value}`),
   )
   const general = (await settingsOf(['any-other-host.invalid'], programs))('identityfile')
-  const [key] = valuesOf('identityfile').flatMap((file) =>
-    GENERAL_KEY.test(file) || general.includes(file) ? [] : (smallText(atHome(file)) ?? []),
-  )
+  const keyFiles = valuesOf('identityfile').filter((file) => !GENERAL_KEY.test(file) && !general.includes(file))
+  const [key] = compact(keyFiles.map((file) => smallText(atHome(file))))
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
@@ -64,7 +66,7 @@ type SshSettings = (key: string) => string[]
 async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
   const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
   const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
-  return (key) => lines.flatMap((line) => (line.startsWith(`${key} `) ? line.slice(key.length + 1) : []))
+  return (key) => lines.filter((line) => line.startsWith(`${key} `)).map((line) => line.slice(key.length + 1))
 }
 
 /** Returns a host's lines in known_hosts. */

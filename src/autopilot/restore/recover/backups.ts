@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {failure, type Failure} from '../../../domain/failure.js'
@@ -69,7 +70,7 @@ export function findBackups(
 
     // The search of all Proxmox storages covers more than the configured destinations.
     const [first] = unreadable
-    const onStorages = first === undefined ? [stored ?? []].flat() : (guest?.alternatives ?? [])
+    const onStorages = first === undefined ? compact([stored]) : (guest?.alternatives ?? [])
     found.push(...onStorages.filter((backup) => !found.some(({id}) => id === backup.id)))
     const history = [...found]
     if (first !== undefined) {

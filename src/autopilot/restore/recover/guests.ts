@@ -1,5 +1,6 @@
 import {isDeepStrictEqual} from 'node:util'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -34,9 +35,10 @@ export function planWithGuests(
   services: readonly Wanted[],
   {map, overcommit}: Pick<RecoveryRequest, 'map' | 'overcommit'>,
 ): ResultAsync<ClusterPlan, Failure> {
-  const wanted = bundle.guests.flatMap(({discovery, node, savedConfig, service, type, vmid}) => {
+  const candidates = bundle.guests.map(({discovery, node, savedConfig, service, type, vmid}) => {
     const found = services.find(({name}) => name === service)
-    if (found === undefined) return []
+    if (found === undefined) return undefined
+
     const staysStopped = discovery?.doubt !== undefined
     return {
       service,
@@ -44,6 +46,8 @@ export function planWithGuests(
       saved: {vmid, type, node, savedConfig, staysStopped, backup: found.backup},
     }
   })
+  const wanted = compact(candidates)
+
   const ssh = cachedShell(nodeShell(autopilot))
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()

@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
@@ -378,13 +379,14 @@ function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn
  */
 function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {
   const needs = dependencies(settings)
-  const late = new Set(services.flatMap(({isLate, name}) => (isLate ? name : [])))
+  const late = new Set(services.filter(({isLate}) => isLate).map(({name}) => name))
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
     // Services are sorted by backup time. Give all backups of one run the same time, because their order within the run
     // is irrelevant.
-    return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
+    const sameRun = compact(services.map((other) => other.backup)).filter(({run}) => run === backup.run)
+    return Math.min(...sameRun.map(({time}) => time))
   }
   const names = services
     .toSorted((a, b) => waits(a.name) - waits(b.name) || timeOf(a) - timeOf(b))

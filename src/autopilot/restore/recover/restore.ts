@@ -170,13 +170,17 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
   const {settings, state} = autopilot
-  return plan.services.flatMap(({backup, kind, name, restoreRun}) => {
+  const restores = []
+  for (const {backup, kind, name, restoreRun} of plan.services) {
     const other = settings.services.find((candidate) => candidate.name === name)
-    if (other === undefined || other === service || other.host?.destination !== service.host?.destination) return []
+    if (other === undefined || other === service || other.host?.destination !== service.host?.destination) continue
+
     const isWritten = restoreRun === undefined && resultOf(state, run, restoreStep(name)).restoreRun !== undefined
     const isOwn = isWritten && isStillUnused(work, state.step(run, restoreStep(name))?.endedAt)
-    return kind === 'files' && isOwn ? {name, backup, paths: writtenPaths(other, backup)} : []
-  })
+    if (kind === 'files' && isOwn) restores.push({name, backup, paths: writtenPaths(other, backup)})
+  }
+
+  return restores
 }
 
 /**
@@ -185,17 +189,21 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
  */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
-  return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
+  const notes: Note[] = []
+  for (const {backup: newer, name, paths} of ownRestores(work)) {
     const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
-    if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
+    if (!isShared || newer === undefined || !isNewer(newer, backup)) continue
+
     const message = `restoring ${work.service.name} overwrote shared files of ${name} with older versions`
-    return {
+    notes.push({
       subject: name,
       message,
       hint: prose`To get the newer files back: ${restoreCommand(name, newer.id)}`,
       kind: 'failure',
-    }
-  })
+    })
+  }
+
+  return notes
 }
 
 function awaitHost(work: ServiceWork, backup: Backup): ResultAsync<HostSurvey, Failure> {

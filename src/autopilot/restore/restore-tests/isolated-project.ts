@@ -76,7 +76,9 @@ export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(val
 
 /** Returns the Linux capabilities that a Compose service requests, but does not get in a restore test. */
 export function extraCapabilities({config}: Pick<TestService, 'config'>): string[] {
-  return listOf(config['cap_add']).flatMap((name) => (isDefaultCapability(name) ? [] : String(name)))
+  return listOf(config['cap_add'])
+    .filter((name) => !isDefaultCapability(name))
+    .map(String)
 }
 
 /** Returns why a Compose service cannot be isolated from the host for a restore test, or undefined if it can. */

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {awakeTime, type Clock} from '../../../domain/time/clock.js'
@@ -196,7 +197,7 @@ function waitUntilHealthy(
   {checks, clock, programs, signal}: Context,
 ): ResultAsync<readonly string[], Failure> {
   const {name: project, owner, ports, recorded} = sandbox
-  const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(withInnerPort(check, ports)) ?? []) : []))
+  const own = compact(checks.filter(isProjectCheck).map((check) => insideCheck(withInnerPort(check, ports))))
   let problem = ''
   let good = 0
   const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {

@@ -284,15 +284,19 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   private candidates(services: readonly ServiceSettings[]): Candidate[] {
     const {autopilot} = this
     const recorded = autopilot.testRecord?.list()
-    return services.flatMap((service) => {
-      if (!service.backup || service.restoreTest === undefined) return []
+    const candidates: Candidate[] = []
+    for (const service of services) {
+      if (!service.backup || service.restoreTest === undefined) continue
+
       const {current, latest} = testHistory(autopilot, service, recorded)
       const lastTest = latest && {at: Date.parse(latest.testedAt), hasPassed: hasPassed(latest)}
       const newest = () =>
         targetStatus(autopilot, primaryTarget(autopilot.settings, service), autopilot.timing.now()).newest
       const needsRetest = current?.result === 'failed' && (newest()?.time ?? 0) > (lastTest?.at ?? 0)
-      return {service, needsRetest, priority: service.restoreTest.priority, ...defined({lastTest})}
-    })
+      candidates.push({service, needsRetest, priority: service.restoreTest.priority, ...defined({lastTest})})
+    }
+
+    return candidates
   }
 
   /** An older backup that passes says nothing about the one that failed. */

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {compact} from '../../../domain/compact.js'
 import {dependsOnNode} from '../../../domain/audit/remedies.js'
 import {storagesInUse} from '../../../domain/audit/survival.js'
 import type {Guest} from '../../../domain/guest.js'
@@ -162,7 +163,7 @@ export class Locations {
       names.some((name) => name === guest.name || configs.get(guest)?.addresses.includes(name)),
     )
     const needed = matching.flatMap((guest) => [guest.node, ...(configs.get(guest)?.storages ?? [])])
-    const vms = this.autopilot.settings.services.flatMap(({esxi}) => (esxi && names.includes(esxi.vm) ? esxi : []))
+    const vms = compact(this.autopilot.settings.services.map(({esxi}) => esxi)).filter(({vm}) => names.includes(vm))
     return {...location, with: [...location.with, ...needed, ...vms.flatMap(({host}) => this.#ofEsxiHost(host).with)]}
   }
 }
@@ -180,12 +181,14 @@ function localDevices(services: readonly ServiceSettings[]): number[] {
     ])
   // Skip network shares: their data survives the loss of this machine, and accessing one blocks if its server is down.
   const folders = ['/', ...sources.filter((source) => shareOf(source) === undefined)]
-  return folders.flatMap((folder) => {
+  const devices: number[] = []
+  for (const folder of folders) {
     try {
-      return fs.statSync(folder).dev
+      devices.push(fs.statSync(folder).dev)
     } catch {
       // Ignore a backed-up path that cannot be read. The next backup reports it.
-      return []
     }
-  })
+  }
+
+  return devices
 }

@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -118,15 +119,17 @@ export class Survival {
   async assumptions(): Promise<string[]> {
     const locations = await this.#locations()
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
-    return destinations.flatMap((destination) => {
+    const assumptions = destinations.map((destination) => {
       const {backup, name} = destination
       const location = locations.ofCopy(destination, impliedLocation(backup, locations))
       const others = location.with.filter((other) => other !== name)
       if (location.isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
-      if (destination.location === undefined && others.includes(THIS_MACHINE)) return []
+      if (destination.location === undefined && others.includes(THIS_MACHINE)) return undefined
+
       const hostOrSite = [...others, HOME].join(' or ')
       return `${name} would be lost with ${hostOrSite}`
     })
+    return compact(assumptions)
   }
 
   async #locations(): Promise<Locations> {

@@ -111,12 +111,14 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
 
 /** Returns a line about the services that deleted or overwrote many files without a notice, or no line. */
 function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceStatus[]): string[] {
-  const changed = services.flatMap(({name}) => {
+  const changed: string[] = []
+  for (const {name} of services) {
     const history: FileHistory | undefined = catalog.history(name)
     const changes = (history?.quietChanges ?? []).filter(({at}) => timing.now() - at <= WEEK_MS)
     const total = changes.reduce((sum, {count}) => sum + count, 0)
-    return total === 0 ? [] : `${name} (${total})`
-  })
+    if (total !== 0) changed.push(`${name} (${total})`)
+  }
+
   return changed.length === 0 ? [] : [`Files deleted or overwritten without a notice: ${nameList(changed)}.`]
 }
 

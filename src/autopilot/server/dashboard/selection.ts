@@ -30,7 +30,9 @@ export function restoreFields({code, loss, subject}: StoredFinding): Record<stri
  * so a form with checkboxes also has an empty field `path`.
  */
 export function selectedPaths(form: Readonly<Record<string, string>>): string[] | undefined {
-  const values = Object.entries(form).flatMap(([name, value]) => (FIELD.test(name) ? value : []))
+  const values = Object.entries(form)
+    .filter(([name]) => FIELD.test(name))
+    .map(([, value]) => value)
   if (values.length === 0) return undefined
   return values.filter((value) => value !== '').map((value) => value.replaceAll(/%(?:25|0A|0D)/g, decodeURIComponent))
 }

@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
 
+import {compact} from '../../../domain/compact.js'
 import type {Addition} from '../../../autopilot/setup/add/command.js'
 import {
   AddServiceCommand,
@@ -87,9 +88,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
     const autopilot = this.hasConfig() ? await this.open() : undefined
     const programs = autopilot?.programs ?? this.programs
     const found = await discoverApplications(host === undefined ? undefined : hostOf(host), programs).unwrapOr([])
-    const folders = found.flatMap((application) =>
-      'compose' in application.settings ? application.settings.compose : [],
-    )
+    const folders = compact(found.map(({settings}) => 'compose' in settings && settings.compose))
     return [...new Set(folders)]
       .filter((folder) => !autopilot?.settings.services.some(({compose}) => compose === folder))
       .map((folder) => ({value: folder, text: folder}))

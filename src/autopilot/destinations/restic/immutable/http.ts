@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import type {IncomingMessage} from 'node:http'
 import {ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {withTimeLimit} from '../../../../domain/time/time-limit.js'
 import type {Login} from '../login.js'
@@ -57,7 +58,7 @@ async function exchange({body, headers, method, url}: Request, login: Login, sig
 }
 
 function certificatesOf({RESTIC_CACERT: own, RESTIC_TLS_CLIENT_CERT: client, SSL_CERT_FILE: bundle}: Login): object {
-  const files = own?.split(',') ?? [bundle ?? [], ...SYSTEM_AUTHORITIES].flat().filter((file) => fs.existsSync(file))
+  const files = own?.split(',') ?? compact([bundle, ...SYSTEM_AUTHORITIES]).filter((file) => fs.existsSync(file))
   const identity = client === undefined ? undefined : fs.readFileSync(client)
   return {
     ...(files.length > 0 && {ca: files.map((file) => fs.readFileSync(file))}),

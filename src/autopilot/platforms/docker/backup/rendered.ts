@@ -44,11 +44,12 @@ export async function renderedServices(
   const config = configSchema.safeParse(parseDocument(project.rendered?.replaceAll('$$', '$') ?? '').toJS()).data
   if (config === undefined) return undefined
 
-  return Object.entries(config.services).flatMap(([name, service]) => {
+  const services: RenderedService[] = []
+  for (const [name, service] of Object.entries(config.services)) {
     const container = containers.find((candidate) => candidate.service === name)
     const {profiles = [], volumes: declared = []} = service
     const isEnabled = profiles.length === 0 || profiles.some((profile) => project.invocation.profiles.includes(profile))
-    if (!isEnabled && container?.status !== 'running') return []
+    if (!isEnabled && container?.status !== 'running') continue
 
     const known = project.services.find((candidate) => candidate.name === name)
     const longForms = declared.map((mount) => longForm(mount))
@@ -61,15 +62,21 @@ export async function renderedServices(
       }),
       ...granted.map(({destination, file}) => ({source: file, destination, isReadOnly: true})),
     ]
-    return {
+    services.push({
       name,
       config: service,
       isJob: container?.isFinishedJob === true || known?.isJob === true,
-      mounts: mounts.flatMap(({source, ...mount}) => (source && isPlainPath(source) ? {source, ...mount} : [])),
+      mounts: mounts.filter(hasPlainSource),
       tmpfs: longForms.filter(({type}) => type === 'tmpfs').map(({target}) => target),
       files: granted.filter(({file}) => file === undefined).map(({content, destination}) => ({destination, content})),
-    }
-  })
+    })
+  }
+
+  return services
+}
+
+function hasPlainSource<Mount extends {source: string | undefined}>(mount: Mount): mount is Mount & {source: string} {
+  return mount.source ? isPlainPath(mount.source) : false
 }
 
 function longForm(mount: string | z.infer<typeof mountSchema>): z.infer<typeof mountSchema> {

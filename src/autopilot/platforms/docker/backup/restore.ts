@@ -194,11 +194,14 @@ function assumedRecord(context: Context, storedPaths: readonly string[]): Result
     )
     const used = record.volumes.map(({path}) => storedPathOf(record, path))
     const labels = record.compose === undefined ? {} : {[`${LABEL}.project`]: record.compose.name}
-    const volumes = storedPaths.flatMap((stored) => {
+    const volumes = []
+    for (const stored of storedPaths) {
       const [, path, name] = IN_VOLUME.exec(stored) ?? []
-      if (path !== stored || name === undefined || used.includes(path)) return []
-      return {name, path, driver: 'local', options: {}, labels}
-    })
+      if (path !== stored || name === undefined || used.includes(path)) continue
+
+      volumes.push({name, path, driver: 'local', options: {}, labels})
+    }
+
     return ok({...record, volumes: [...record.volumes, ...volumes]})
   })
 }

@@ -111,18 +111,21 @@ function unescaped(text: string): string {
 
 /** Returns the bind mounts and named volumes of a service. */
 function mountsOf({volumes = []}: ComposeConfig['services'][string]): ConfiguredMount[] {
-  return volumes.flatMap((mount) => {
+  const mounts: ConfiguredMount[] = []
+  for (const mount of volumes) {
     if (typeof mount === 'string') {
       // In Compose, a mount with a target but no source is an anonymous volume.
       const [source = '', target, mode = 'rw'] = mount.split(':')
-      return target === undefined ? [] : {source, target, mode}
+      if (target !== undefined) mounts.push({source, target, mode})
+    } else {
+      const {read_only: isReadOnly, source, target, type} = mount
+      if (source !== undefined && type !== 'tmpfs' && type !== 'image') {
+        mounts.push({source, target, mode: isReadOnly === true ? 'ro' : 'rw'})
+      }
     }
+  }
 
-    const {read_only: isReadOnly, source, target, type} = mount
-    return source === undefined || type === 'tmpfs' || type === 'image'
-      ? []
-      : {source, target, mode: isReadOnly === true ? 'ro' : 'rw'}
-  })
+  return mounts
 }
 
 function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): string {

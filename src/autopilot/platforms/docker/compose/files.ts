@@ -72,7 +72,7 @@ export function applicationPaths(
       })
     }
 
-    const paths = lines.flatMap((line) => (line.startsWith('file ') ? line.slice('file '.length) : []))
+    const paths = lines.filter((line) => line.startsWith('file ')).map((line) => line.slice('file '.length))
     const roots = outermost(paths.filter((path) => !isSystemPath(path)))
     return roots.length > 0
       ? ok(roots)

@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import type {ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
@@ -129,7 +130,7 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
   const existing = DEFAULT_FILES.filter((name) => isFile(posix.join(folder, name)))
   const main = existing.find((name) => !name.includes('.override.'))
   const override = existing.find((name) => name.includes('.override.'))
-  return main === undefined ? [] : [main, override ?? []].flat().map((name) => posix.join(folder, name))
+  return main === undefined ? [] : compact([main, override]).map((name) => posix.join(folder, name))
 }
 
 /**

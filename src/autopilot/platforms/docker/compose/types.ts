@@ -113,13 +113,17 @@ export interface ServiceMount {
 }
 
 export function serviceMounts(containers: readonly Container[]): ServiceMount[] {
-  return containers.flatMap(({mounts, service}) =>
-    mounts.flatMap(({destination, source, type, volume}) =>
-      service === undefined || (type !== 'bind' && type !== 'volume')
-        ? []
-        : {service, destination: posix.resolve('/', destination), source: volume ?? posix.resolve('/', source)},
-    ),
-  )
+  return containers.flatMap(({mounts, service}) => {
+    if (service === undefined) return []
+
+    return mounts
+      .filter(({type}) => type === 'bind' || type === 'volume')
+      .map(({destination, source, volume}) => ({
+        service,
+        destination: posix.resolve('/', destination),
+        source: volume ?? posix.resolve('/', source),
+      }))
+  })
 }
 
 /** Name prefix of the temporary Compose projects that restore tests create. */

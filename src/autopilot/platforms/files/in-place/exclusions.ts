@@ -66,8 +66,11 @@ export function markedPaths(roots: readonly Root[], {host, programs}: Host): Res
  * folders being restored.
  */
 function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
-  return roots.flatMap((root) => {
-    if (isWithin(name, root.name)) return rebase(name, root.name, root.path)
-    return isWithin(name, root.path) ? name : []
-  })
+  const paths: ByteString[] = []
+  for (const root of roots) {
+    if (isWithin(name, root.name)) paths.push(rebase(name, root.name, root.path))
+    else if (isWithin(name, root.path)) paths.push(name)
+  }
+
+  return paths
 }

@@ -36,9 +36,14 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Resul
   printf '\0'
 }`
   const commands = stores.map((store) => `count ${quote(store)}`)
-  return queryScript(host, 'count the files that the restore moved aside', [count, ...commands]).map((counts) =>
-    stores.flatMap((store, index) => (counts[index] ? {folder: toText(store), files: Number(counts[index])} : [])),
-  )
+  return queryScript(host, 'count the files that the restore moved aside', [count, ...commands]).map((counts) => {
+    const found = []
+    for (const [index, store] of stores.entries()) {
+      if (counts[index]) found.push({folder: toText(store), files: Number(counts[index])})
+    }
+
+    return found
+  })
 }
 
 /** The JSON output for the side effects of an in-place restore. Empty fields are omitted. */

@@ -79,10 +79,12 @@ export function siteOf(
       return fail('not-found', `the backup does not contain ${part.path}`)
     const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
-    const backedUp = [...complete, ...dataDirectories].flatMap((path) => {
-      if (isWithin(chosen, path)) return chosen
-      return isWithin(path, chosen) ? path : []
-    })
+    const backedUp: ByteString[] = []
+    for (const path of [...complete, ...dataDirectories]) {
+      if (isWithin(chosen, path)) backedUp.push(chosen)
+      else if (isWithin(path, chosen)) backedUp.push(path)
+    }
+
     const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
     const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
     const {pathOf, roots, tree} = placement

@@ -57,7 +57,7 @@ export function volumesOf(guest: SavedGuest): (DiskLine & {storage: string})[] {
     .map(([key, value]) => savedDisk(guest.type, key, value))
     .filter(({kind}) => kind !== 'unused' && kind !== 'cdrom')
     .filter(({kind, options}) => kind !== 'disk' || options['backup'] !== false)
-    .flatMap((disk) => (disk.storage === undefined ? [] : {...disk, storage: disk.storage}))
+    .filter((disk): disk is DiskLine & {storage: string} => disk.storage !== undefined)
 }
 
 export function bridgesOf(guest: SavedGuest): string[] {

@@ -1,3 +1,4 @@
+import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {counted} from '../../../../domain/text/lines.js'
 import type {Survivor} from '../../../backup/catalog/survival.js'
@@ -81,9 +82,8 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
     <>
       <State tone={tone}>{summary}</State>
       {[...groups.values()].map(({members, text}) => {
-        const times = members.flatMap(({createdAt, state}) =>
-          state === 'ok' && createdAt !== undefined ? Date.parse(createdAt) : [],
-        )
+        const intact = members.filter(({state}) => state === 'ok')
+        const times = compact(intact.map(({createdAt}) => createdAt)).map(Date.parse)
         return (
           <p class="detail">
             <ServiceLinks names={members.map(({service}) => service)} />: <Text text={text} />

@@ -1,3 +1,4 @@
+import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {ALL_SERVICES} from '../../../backup/catalog/findings.js'
@@ -161,10 +162,8 @@ function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCar
   const roots = alerts.filter((alert) => rootOf(alert) === alert)
   return byCause(roots).map((group) => {
     const effects = alerts.filter((alert) => !group.includes(alert) && group.includes(rootOf(alert)))
-    const deliveries = settings.channels.flatMap(({name}) => {
-      const {sent, waiting} = state.messages.about(group[0]!.id, name)
-      return waiting ?? sent ?? []
-    })
+    const messages = settings.channels.map(({name}) => state.messages.about(group[0]!.id, name))
+    const deliveries = compact(messages.map(({sent, waiting}) => waiting ?? sent))
     return {
       ...cardOf(autopilot, group, deliveries, group[0]!.advice),
       severity: highestSeverity([...group, ...effects].map(({severity}) => severity)),

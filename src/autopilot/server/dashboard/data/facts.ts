@@ -232,14 +232,12 @@ export class Facts {
 
   private restoreTimes(service: string): ServiceDetails['restoreTimes'] {
     const {state, timing} = this.autopilot
-    return state
-      .stepsOf(service, MAX_RESTORE_TESTS, ['restore-test'])
-      .filter(({outcome}) => outcome === 'ok')
-      .flatMap(({result, startedAt = 0}) =>
-        result?.seconds === undefined ? [] : {time: startedAt, seconds: result.seconds},
-      )
-      .filter(({time}) => time >= timing.now() - RESTORE_HISTORY_MS)
-      .sort((a, b) => a.time - b.time)
+    const times = []
+    for (const {outcome, result, startedAt = 0} of state.stepsOf(service, MAX_RESTORE_TESTS, ['restore-test'])) {
+      if (outcome === 'ok' && result?.seconds !== undefined) times.push({time: startedAt, seconds: result.seconds})
+    }
+
+    return times.filter(({time}) => time >= timing.now() - RESTORE_HISTORY_MS).sort((a, b) => a.time - b.time)
   }
 
   /** Returns the next run of each scheduled job, the earliest first. */

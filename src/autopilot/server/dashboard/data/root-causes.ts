@@ -101,28 +101,36 @@ function outageTitle(name: string, state: string | undefined): string {
  * enough, because a disk may be unplugged on purpose.
  */
 function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
-  return [...offline].flatMap(([destination, detail]) => {
+  const causes: RootCause[] = []
+  for (const [destination, detail] of offline) {
     const copyOf = ({copies}: ServiceRow) => copies?.find(({place, state}) => place === destination && state !== 'ok')
     const affected = services.filter((row) => copyOf(row) !== undefined)
-    if (affected.length === 0) return []
-    return {
+    if (affected.length === 0) continue
+
+    causes.push({
       title: `Copy destination ${destination} is offline`,
       detail,
       isDown: false,
       affected: affected.map(({name}) => name),
       explained: affected.filter((row) => row.problem === copyOf(row)?.problem).map(({name}) => name),
-    }
-  })
+    })
+  }
+
+  return causes
 }
 
 function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
-  return [...groupBy(services, (row) => problemOf(row)?.toString()).values()].flatMap((rows) => {
+  const causes: RootCause[] = []
+  for (const rows of groupBy(services, (row) => problemOf(row)?.toString()).values()) {
     const problem = problemOf(rows[0]!)
-    if (problem === undefined || rows.length === 1) return []
+    if (problem === undefined || rows.length === 1) continue
+
     const affected = rows.map(({name}) => name)
     const isDown = rows.some(({health}) => health === 'down')
-    return {title: prose`${rows.length} services: ${problem}`, isDown, affected, explained: affected}
-  })
+    causes.push({title: prose`${rows.length} services: ${problem}`, isDown, affected, explained: affected})
+  }
+
+  return causes
 }
 
 function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): Prose | undefined {

@@ -75,16 +75,20 @@ export function serviceViews<Row extends ServiceRow>(
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests()
   const mutes = state.messages.mutes()
-  const ignorable = new Set(catalog.openFindings().flatMap(({id, ignore}) => (ignore === undefined ? [] : id)))
-  return rows.flatMap((row) => {
+  const ignorableFindings = catalog.openFindings().filter(({ignore}) => ignore !== undefined)
+  const ignorable = new Set(ignorableFindings.map(({id}) => id))
+
+  const views: ServiceView<Row>[] = []
+  for (const row of rows) {
     const service = services.get(row.name)
-    if (service === undefined) return []
+    if (service === undefined) continue
+
     const known = livingGuest(knownGuests, row.name)
     const clusterGuest = findGuest(service, cluster.facts?.guests ?? [], known)
     const node = isInCluster(service) ? (clusterGuest ?? known)?.node : (serviceHost(service) ?? THIS_MACHINE)
     const hasHolds = row.findings?.some(({heldRuns}) => heldRuns !== undefined) === true
     const held = hasHolds ? heldBackups(autopilot, service) : []
-    return {
+    views.push({
       ...row,
       type: typeLabel(service),
       node,
@@ -101,8 +105,10 @@ export function serviceViews<Row extends ServiceRow>(
       restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),
       ignorable,
       restored: new Map(held.map(({backup, finding}) => [finding.id, lastRestore(autopilot, finding, backup)])),
-    }
-  })
+    })
+  }
+
+  return views
 }
 
 function lastRestore({state}: Autopilot, finding: StoredFinding, held: Backup): Restored | undefined {

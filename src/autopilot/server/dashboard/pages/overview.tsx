@@ -1,3 +1,4 @@
+import {compact} from '../../../../domain/compact.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {backupVerdict, copyVerdict, hasBackups, needsAttention} from '../../../backup/catalog/status.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
@@ -122,7 +123,7 @@ function protectionSummary(services: readonly ServiceView[]): string {
 
 /** Shows how long ago the health checks ran and the backup destinations were scanned. */
 function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
-  const checks = services.flatMap(({checkedAt}) => (checkedAt === undefined ? [] : Date.parse(checkedAt)))
+  const checks = compact(services.map(({checkedAt}) => checkedAt)).map(Date.parse)
   const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])
   return (
     <>

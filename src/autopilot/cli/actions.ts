@@ -125,7 +125,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         if (choice === undefined)
           return fail('usage', `cannot mute ${name} for "${wanted}"`, {hint: 'Choose a duration from the list'})
         const [value, forHowLong] = choice
-        const flags = value === '' ? [] : value === 'off' ? ['--off'] : ['--for', `${value}h`]
+        const flags = muteFlags(value)
         return ok({
           text: value === 'off' ? `would unmute alerts for ${name}` : `would mute alerts for ${name} ${forHowLong}`,
           command: homelab`autopilot mute ${name} ${flags}`,
@@ -140,6 +140,11 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       },
     },
   }
+}
+
+function muteFlags(hours: string): string[] {
+  if (hours === '') return []
+  return hours === 'off' ? ['--off'] : ['--for', `${hours}h`]
 }
 
 /** Returns the dashboard action that acknowledges a reported problem of a service, like the `autopilot ack` command. */

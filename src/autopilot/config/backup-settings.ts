@@ -118,15 +118,16 @@ const RESTIC_KEYS = /^(?:repository|environment_file)/
  */
 export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
-  return Object.keys(raw).flatMap((key): [string, string][] => {
-    if (key === 'fallback_storage' && raw.storage !== undefined)
-      return [[`backup.${key}`, 'backup.storage overrides it']]
-    const reason =
-      !isRestic && RESTIC_KEYS.test(key)
-        ? 'this setting applies only to the restic backend'
-        : key === 'retention_days' && raw.retention !== undefined
-          ? 'backup.retention overrides it'
-          : undefined
-    return reason === undefined ? [] : [[`backup.${key}`, reason]]
-  })
+  const ineffective: [string, string][] = []
+  for (const key of Object.keys(raw)) {
+    if (key === 'fallback_storage' && raw.storage !== undefined) {
+      ineffective.push([`backup.${key}`, 'backup.storage overrides it'])
+    } else if (!isRestic && RESTIC_KEYS.test(key)) {
+      ineffective.push([`backup.${key}`, 'this setting applies only to the restic backend'])
+    } else if (key === 'retention_days' && raw.retention !== undefined) {
+      ineffective.push([`backup.${key}`, 'backup.retention overrides it'])
+    }
+  }
+
+  return ineffective
 }

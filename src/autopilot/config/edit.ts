@@ -44,9 +44,10 @@ export function withoutService(before: string, name: string, remark: string): st
   const indent = indentAt(text, item.start)
   const [from, to] = [text.lastIndexOf('\n', item.start) + 1, nextLine(text, item.end)]
   const lines = text.slice(from, to).split(/(?<=\n)/)
-  const hidden = lines.map((line) =>
-    line.trim() === '' ? line : line.startsWith(indent) ? `${indent}#${line.slice(indent.length)}` : `#${line}`,
-  )
+  const hidden = lines.map((line) => {
+    if (line.trim() === '') return line
+    return line.startsWith(indent) ? `${indent}#${line.slice(indent.length)}` : `#${line}`
+  })
   const end = text.includes('\r\n') ? '\r\n' : '\n'
   return `${text.slice(0, from)}${indent}# ${remark}${end}${hidden.join('')}${text.slice(to)}`
 }

@@ -109,9 +109,14 @@ function readApt(sections: Sections): AvailableUpdate[] {
     return table.split('\n').some((line) => line.trim().startsWith(`${available} `) && line.includes('(phased '))
   }
   const deferred = listed(output, 'upgrades have been deferred')
+  const skippedState = (name: string) => {
+    if (held.has(name)) return 'on hold'
+    return deferred.includes(name) || isPhased(name) ? 'phased' : 'kept back'
+  }
+
   const left = [...listed(output, 'packages have been kept back'), ...deferred].map((name): AvailableUpdate => {
     const {available, installed} = versions.get(name) ?? {}
-    const state = held.has(name) ? 'on hold' : deferred.includes(name) || isPhased(name) ? 'phased' : 'kept back'
+    const state = skippedState(name)
     const reason = state === 'kept back' ? whyKept(name, sections.get(`why ${name}`)) : undefined
     return {name, ...defined({installed, available}), state, ...defined({reason})}
   })

@@ -181,13 +181,8 @@ function answerOf<Keys extends z.core.$ZodShape>(
   if (notFound) return err('the program cannot be started: the interpreter in its #! line is not installed')
   if (code !== 0) {
     const last = trimmedLines(stderr).slice(-3).join('; ')
-    return err(
-      last === ''
-        ? code === undefined
-          ? 'the program was stopped'
-          : `the program failed with exit code ${code}`
-        : last,
-    )
+    if (last !== '') return err(last)
+    return err(code === undefined ? 'the program was stopped' : `the program failed with exit code ${code}`)
   }
 
   const document = jsonOf(text)

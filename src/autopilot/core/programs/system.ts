@@ -20,12 +20,14 @@ const LINUX_WORK = {
   },
 }
 
+const SYSTEM_NAMES: Partial<Record<NodeJS.Platform, string>> = {darwin: 'macOS', win32: 'Windows'}
+
 export type LinuxWork = keyof typeof LINUX_WORK
 
 /** Fails with `not-supported` unless the operating system is Linux. */
 export function checkLinux(platform: NodeJS.Platform, work: LinuxWork = 'backup'): Result<void, Failure> {
   if (platform === 'linux') return ok()
-  const name = platform === 'darwin' ? 'macOS' : platform === 'win32' ? 'Windows' : platform
+  const name = SYSTEM_NAMES[platform] ?? platform
   const {hint, reason} = LINUX_WORK[work]
   return fail('not-supported', `${reason}, and this machine runs ${name}`, {hint})
 }

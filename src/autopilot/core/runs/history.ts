@@ -36,8 +36,13 @@ export function runHistory(state: AutopilotState, limit: number): RunRow[] {
 
 export function runRow({failed, id, kind, ok: succeeded, startedAt, steps}: Run): RunRow {
   const open = steps - succeeded - failed
-  const outcome = open > 0 ? 'open' : failed > 0 ? 'failed' : 'ok'
+  const outcome = runOutcome(open, failed)
   return {run: id, kind, startedAt: new Date(startedAt).toISOString(), outcome, ok: succeeded, failed, open}
+}
+
+function runOutcome(open: number, failed: number): RunRow['outcome'] {
+  if (open > 0) return 'open'
+  return failed > 0 ? 'failed' : 'ok'
 }
 
 /**

@@ -112,17 +112,12 @@ const OUTCOMES = {failed: '**failed**', ok: 'ok', open: 'not done'} as const
  * @param time formatted time of the drill
  */
 export function drillText(report: DrillReport, time: string): string {
-  const {drill, seconds, steps, targetSeconds} = report
+  const {drill, seconds, steps} = report
   const [failed, open] = (['failed', 'open'] as const).map(
     (wanted) => steps.filter(({outcome}) => outcome === wanted).length,
   )
   const result = failed === 0 ? 'no step failed' : `**${failed} of ${steps.length} steps failed**`
-  const limit =
-    targetSeconds === undefined
-      ? ''
-      : isTooSlow(report)
-        ? `, **more than the time limit of ${formatDuration(targetSeconds)}**`
-        : ` of ${formatDuration(targetSeconds)}`
+  const limit = timeLimitText(report)
   const found = steps.filter(({finding}) => finding !== undefined)
   return [
     `# Drill: ${escaped(drill)}`,
@@ -143,6 +138,13 @@ export function drillText(report: DrillReport, time: string): string {
     ...found.map(({finding = '', step}) => `- ${escaped(step)}: ${escaped(finding)}`),
     ...nextSteps(steps),
   ].join('\n')
+}
+
+function timeLimitText(report: DrillReport): string {
+  if (report.targetSeconds === undefined) return ''
+
+  const limit = formatDuration(report.targetSeconds)
+  return isTooSlow(report) ? `, **more than the time limit of ${limit}**` : ` of ${limit}`
 }
 
 /** Lists the hints as code blocks, because Markdown escapes would break the commands in them. */

@@ -387,10 +387,11 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
+  const guestType = type === 'vm' ? 'qemu' : 'lxc'
   // For a deleted guest, use a name that no guest can have: `NAME (deleted)`. Its real name or VMID might belong to a
   // new guest by now.
-  const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
-  return [type === 'vm' ? 'qemu' : 'lxc', selector]
+  if (isGone) return [guestType, `${name} (deleted)`]
+  return [guestType, vmid === undefined ? name : `vmid=${vmid}`]
 }
 
 /** Returns all plugins that the settings use. */

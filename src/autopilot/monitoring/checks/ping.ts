@@ -18,14 +18,14 @@ export const ping: CheckKind = {
   targetOf: ({host}: PingCheck) => host,
   async find({host}: PingCheck, {programs}) {
     const pinged = await programs.run({command: 'ping', args: ['-n', '-q', '-c', '1', host]})
-    return pinged.match(
-      () => undefined,
-      ({kind, message}) =>
-        kind === 'not-supported'
-          ? CANNOT_CHECK + message
-          : NOT_PERMITTED.test(message)
-            ? `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
-            : `${host} does not answer`,
-    )
+    if (pinged.isOk()) return undefined
+
+    const {kind, message} = pinged.error
+    if (kind === 'not-supported') return CANNOT_CHECK + message
+    if (NOT_PERMITTED.test(message)) {
+      return `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
+    }
+
+    return `${host} does not answer`
   },
 }

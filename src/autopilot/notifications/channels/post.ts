@@ -138,13 +138,10 @@ export async function testConnection(url: string, trust: Trust): Promise<Result<
 function reasonOf(error: unknown): string {
   const {code, name} = error as Error & {code?: string}
   if (error instanceof UntrustedCertificate) return error.message
-  return isTimeout(error)
-    ? 'the server did not respond in time'
-    : typeof code === 'string'
-      ? code
-      : name === 'TypeError'
-        ? 'the URL is not a valid HTTP or HTTPS address'
-        : 'cannot connect to the server'
+  if (isTimeout(error)) return 'the server did not respond in time'
+  if (typeof code === 'string') return code
+  if (name === 'TypeError') return 'the URL is not a valid HTTP or HTTPS address'
+  return 'cannot connect to the server'
 }
 
 const isTimeout = (error: unknown): boolean => ['AbortError', 'TimeoutError'].includes((error as Error).name)

@@ -65,7 +65,8 @@ export async function connectVerified(
   const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])
   const host = hostname.replaceAll(/^\[|\]$/g, '')
   const isSecure = protocol === 'https:'
-  const at = {host, port: port === '' ? (isSecure ? 443 : 80) : Number(port)}
+  const defaultPort = isSecure ? 443 : 80
+  const at = {host, port: port === '' ? defaultPort : Number(port)}
   return new Promise((resolve, reject) => {
     const socket = isSecure
       ? tls.connect({...at, ...tlsOptions(trust), ...(net.isIP(host) === 0 && {servername: host})})

@@ -30,8 +30,10 @@ export function databaseComponents(
       return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
     return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}
   })
-  const rank = ({database, mayBeEmpty, problem}: Component): number =>
-    problem !== undefined ? 2 ** 52 : mayBeEmpty === undefined ? 2 ** 51 : (database?.rows ?? 0)
+  const rank = ({database, mayBeEmpty, problem}: Component): number => {
+    if (problem !== undefined) return 2 ** 52
+    return mayBeEmpty === undefined ? 2 ** 51 : (database?.rows ?? 0)
+  }
   const files = components.filter(({database}) => database?.engine === 'sqlite')
   const dropped = new Set(files.toSorted((a, b) => rank(b) - rank(a)).slice(MAX_SQLITE_COMPONENTS))
   return components.filter((component) => !dropped.has(component))

@@ -192,7 +192,10 @@ export function draftOf(
   wanted: string | undefined,
   listed: readonly ListedService[],
 ): AutopilotDraft {
-  const rank = ({shared, type}: NodeStorage): number => (type === 'pbs' ? 2 : shared ? 1 : 0)
+  const rank = ({shared, type}: NodeStorage): number => {
+    if (type === 'pbs') return 2
+    return shared ? 1 : 0
+  }
   const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
   const ranked = storages
     .filter(({available, content}) => available && content.includes('backup'))

@@ -276,8 +276,13 @@ function forPlan(backup: Backup): Backup {
 
 function blocked(service: ServiceSettings, {hint, message}: Pick<Note, 'hint' | 'message'>): PlannedService {
   const {name} = service
-  const kind = isInCluster(service) ? 'guest' : kindOf(service).system ? 'system' : 'files'
+  const kind = plannedKind(service)
   return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
+}
+
+function plannedKind(service: ServiceSettings): PlannedService['kind'] {
+  if (isInCluster(service)) return 'guest'
+  return kindOf(service).system ? 'system' : 'files'
 }
 
 function planGuest(

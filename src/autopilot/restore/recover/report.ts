@@ -120,7 +120,8 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
   const kept = defined({kept: restored.isKept})
   if (incomplete && start === 'ok') return {...incomplete, ...kept, ...defined({hint: restored.hint})}
-  const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
+  const statusIfStarted = isHealthy ? 'healthy' : 'unchecked'
+  const status = start === 'failed' ? 'unhealthy' : statusIfStarted
   const text = backupTime === undefined ? prose`${restored.message}; ${message}` : message
   // Files were compared with their backup, so there is no reason to replace them.
   if (restored.isKept !== true || restored.isCompared === true)

@@ -265,6 +265,11 @@ export class DaemonRuns {
     const {windowMs} = settings.updates
     const recent = state.runs(RECENT_RUNS)
     const isRecovering = recent.some(({endedAt, kind}) => kind === 'recover' && endedAt === undefined)
+    const maxAgeMs = (kind: Run['kind']): number => {
+      if (kind === 'restore') return MAX_RESTORE_PAUSE_MS
+      return kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS
+    }
+
     const open = recent.filter(({endedAt, id, kind, startedAt}) => {
       if (endedAt !== undefined || active.has(id) || this.current.has(id)) return false
       // `recover` resumes its own restores, which need its temporary config.
@@ -275,9 +280,7 @@ export class DaemonRuns {
       // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
       // from its start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
-      const maxAgeMs =
-        kind === 'restore' ? MAX_RESTORE_PAUSE_MS : kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS
-      return timing.now() - last < maxAgeMs && (isStart || isLeft(steps, kind === 'restore'))
+      return timing.now() - last < maxAgeMs(kind) && (isStart || isLeft(steps, kind === 'restore'))
     })
     // Resume restores first, because a service cannot be backed up while its restore is incomplete.
     const isLater = ({kind}: Run): number => (kind === 'restore' ? 0 : 1)

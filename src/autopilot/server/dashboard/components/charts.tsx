@@ -96,12 +96,15 @@ export function LastChecks({checks, clock}: {readonly checks: ServiceHistory['la
 
 type Kind = 'bad' | 'good' | 'none'
 
+const BAR_HEIGHTS: Readonly<Record<Kind, number>> = {bad: 100, good: LOW, none: 8}
+
 function kindOf({checks, failures}: Cell): Kind {
-  return checks === 0 ? 'none' : failures === 0 ? 'good' : 'bad'
+  if (checks === 0) return 'none'
+  return failures === 0 ? 'good' : 'bad'
 }
 
 function bar(kind: Kind, index: number, width: number): string {
-  const height = kind === 'bad' ? 100 : kind === 'good' ? LOW : 8
+  const height = BAR_HEIGHTS[kind]
   return `M${index * WIDTH} 100v-${height}h${width}v${height}z`
 }
 
@@ -126,7 +129,8 @@ function kindAt(cells: readonly Cell[], index: number): Kind {
 }
 
 function textOf({checks, failures}: Cell): string {
-  return checks === 0 ? 'not checked' : failures === 0 ? 'up' : `${percent(failures / checks, 0)} of the checks failed`
+  if (checks === 0) return 'not checked'
+  return failures === 0 ? 'up' : `${percent(failures / checks, 0)} of the checks failed`
 }
 
 function summary(cells: readonly Cell[]): string {

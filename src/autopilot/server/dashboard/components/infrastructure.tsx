@@ -32,9 +32,7 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
       <ul class="tiles">
         {nodes.map((node) => (
           <li>
-            <State tone={node.status === 'online' ? 'good' : node.status === 'offline' ? 'bad' : 'warn'}>
-              {node.node}
-            </State>
+            <State tone={nodeTone(node)}>{node.node}</State>
             <small>{nodeLoad(node)}</small>
           </li>
         ))}
@@ -64,6 +62,11 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
       </ul>
     </section>
   )
+}
+
+function nodeTone(node: ClusterNode): Tone {
+  if (node.status === 'online') return 'good'
+  return node.status === 'offline' ? 'bad' : 'warn'
 }
 
 /** Says `ok` instead of `up`, which does not fit a quorum, a folder or free memory. */

@@ -17,19 +17,25 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   if (service === undefined) return []
   const applies = applicability(autopilot, view)
   const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
-  // If data loss is suspected, the warning about it has its own highlighted restore button. Do not highlight a second
-  // button.
-  const usual = view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
-  const preferred = view.held.size > 0 ? [] : hasInstallableUpdate(view) ? ['update'] : usual
-  const primary = preferred.find((name) => offered.some(([other]) => other === name))
+  const primary = preferredActions(view).find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, action]): OfferedAction => {
     const label = action.labelFor?.(service) ?? action.label
     if (name === 'mute' && view.mutedUntil !== undefined)
       return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
-    return {name, label, style: name === primary ? 'primary' : action.isDestructive ? 'danger' : 'secondary'}
+    if (name === primary) return {name, label, style: 'primary'}
+    return {name, label, style: action.isDestructive ? 'danger' : 'secondary'}
   })
   const order = ['primary', 'secondary', 'danger']
   return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))
+}
+
+/** Returns the candidates for the primary action, best first. */
+function preferredActions(view: ServiceView): string[] {
+  // If data loss is suspected, the warning about it has its own highlighted restore button. Do not highlight a second
+  // button.
+  if (view.held.size > 0) return []
+  if (hasInstallableUpdate(view)) return ['update']
+  return view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
 }
 
 /** True if the last check found an update, and the service is ready to install it. */

@@ -191,6 +191,8 @@ function undoLines({result = {}}: StepRow): Prose[] {
 
 function durationOf({endedAt, outcome, startedAt}: StepRow, now: number): string {
   if (startedAt === undefined) return ''
-  const end = endedAt === undefined ? (outcome === 'started' ? now : undefined) : Date.parse(endedAt)
-  return end === undefined ? '' : formatDuration((end - Date.parse(startedAt)) / 1000)
+  if (endedAt === undefined && outcome !== 'started') return ''
+
+  const end = endedAt === undefined ? now : Date.parse(endedAt)
+  return formatDuration((end - Date.parse(startedAt)) / 1000)
 }

@@ -196,9 +196,11 @@ export class Integrity {
         return isProven || isLeftAlone() ? ok(false) : this.checkSnapshot(id).map((damage) => damage !== undefined)
       }.bind(this),
     )
-    return isDamaged.andThen((found) =>
-      repository.checkMarker().andThen(() => (found ? err(damagedWrite(repository.name)) : ok())),
-    )
+    return safeTry(async function* () {
+      const found = yield* isDamaged
+      yield* repository.checkMarker()
+      return found ? err(damagedWrite(repository.name)) : ok()
+    })
   }
 
   /**

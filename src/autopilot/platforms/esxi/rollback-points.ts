@@ -18,7 +18,11 @@ export function rollbackPoints(context: Context): RollbackProvider {
   const {esxi, settings} = context
   const withSnapshots = async <T>(work: (vm: Vm, snapshots: readonly VmSnapshot[]) => ResultAsync<T, Failure>) =>
     inSession(context, () =>
-      findVm(esxi, settings).andThen((vm) => settledSnapshots(esxi, vm).andThen((snapshots) => work(vm, snapshots))),
+      safeTry(async function* () {
+        const vm = yield* findVm(esxi, settings)
+        const snapshots = yield* settledSnapshots(esxi, vm)
+        return work(vm, snapshots)
+      }),
     )
 
   return {

@@ -82,10 +82,12 @@ export function withLocalCopy<T>(
   use: (stream: Stream) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   if (sizeBytes + files * OVERHEAD_BYTES > (freeBytes(TEMPORARY) ?? 0) / 2) return use(stream)
-  return tryFiles(`write to ${TEMPORARY}`, () => processFolder(state)).andThen((folder) => {
+  return safeTry(async function* () {
+    const folder = yield* tryFiles(`write to ${TEMPORARY}`, () => processFolder(state))
     const file = path.join(folder, 'part.tar')
     const read: Stream['read'] = (sink) =>
       ResultAsync.fromPromise(sink(fs.createReadStream(file)), sinkFailure).map(() => [])
+
     const used = stream
       .read((bytes) => pipeline(bytes, fs.createWriteStream(file)))
       .andThen(() => use({format: 'tar', read}))

@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {PowerChange} from '../../core/drivers/hypervisor.js'
@@ -114,12 +114,16 @@ export class PluginHost {
   /** Starts or stops a guest, unless it is already in that state. */
   power(guest: string, change: PowerChange): ResultAsync<void, Failure> {
     const wanted = change === 'start' ? 'running' : 'stopped'
-    return this.state(guest).andThen((before) => {
-      if (before === wanted) return ok()
-      return this.call(change, {guest})
-        .andThen(() => this.state(guest))
-        .andThen((state) => this.confirm(state === wanted, change, `${guest} is ${state}`))
-    })
+    return safeTry(
+      async function* (this: PluginHost) {
+        const before = yield* this.state(guest)
+        if (before === wanted) return ok()
+
+        yield* this.call(change, {guest})
+        const state = yield* this.state(guest)
+        return this.confirm(state === wanted, change, `${guest} is ${state}`)
+      }.bind(this),
+    )
   }
 
   rename(guest: string, name: string): ResultAsync<void, Failure> {
@@ -134,12 +138,16 @@ export class PluginHost {
   /** Deletes a guest, if it exists. */
   delete(guest: string): ResultAsync<void, Failure> {
     const exists = () => this.guests().map((guests) => guests.includes(guest))
-    return exists().andThen((existed) => {
-      if (!existed) return ok()
-      return this.call('delete', {guest})
-        .andThen(exists)
-        .andThen((remains) => this.confirm(!remains, 'delete', `${guest} still exists`))
-    })
+    return safeTry(
+      async function* (this: PluginHost) {
+        const existed = yield* exists()
+        if (!existed) return ok()
+
+        yield* this.call('delete', {guest})
+        const remains = yield* exists()
+        return this.confirm(!remains, 'delete', `${guest} still exists`)
+      }.bind(this),
+    )
   }
 
   /**

@@ -136,9 +136,10 @@ export function withArrayChecks(
     const written = pathsWithin(roots, request.part?.path ?? '/')
     const [[inner, outer] = []] = duplicatePaths(written)
     if (inner === undefined) {
-      return checkAssignments(service, request, roots).andThen(() =>
-        whenStarted((source, state) => checkMounted(written, state).andThen(() => work(source))),
-      )
+      return safeTry(async function* () {
+        yield* checkAssignments(service, request, roots)
+        return whenStarted((source, state) => checkMounted(written, state).andThen(() => work(source)))
+      })
     }
 
     const hint = `To restore only one of the two paths, use: --in-place --path ${outer}`

@@ -44,7 +44,8 @@ export function planPathRestore(
 ): ResultAsync<PathPlan, Failure> {
   const {programs} = autopilot
   const {folder} = choice
-  return findPart(autopilot, service, backup, choice).andThen((part) => {
+  return safeTry(async function* () {
+    const part = yield* findPart(autopilot, service, backup, choice)
     const {files, path: chosen, sizeBytes} = part
     const target = path.join(folder, path.basename(chosen))
     if (exists(target))

@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
@@ -173,12 +173,11 @@ function isOfOtherGuest(target: BackupTarget, backup: Backup, vmid: number | und
 async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
   const isProven = !backup.isUnauthenticated || backup.id === guest.backup?.id
   if (isProven || guest.savedConfig === '' || parseBackupVolume(backup.id) === undefined) return false
-  const saved = await new ResultAsync(autopilot.cluster()).andThen((pve) =>
-    pve
-      .service(BackupInventoryService)
-      .find(backup.id)
-      .andThen(({node, volume}) => pve.repository(BackupRepository).config(node, volume)),
-  )
+  const saved = await safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const {node, volume} = yield* pve.service(BackupInventoryService).find(backup.id)
+    return pve.repository(BackupRepository).config(node, volume)
+  })
   const isStarted = guest.discovery !== undefined && guest.wasRunning
   if (saved.isErr()) return isStarted
   if (saved.value === guest.savedConfig) return false

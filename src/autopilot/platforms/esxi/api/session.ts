@@ -117,19 +117,24 @@ export class Session {
     }
     const request = {method: 'POST', path: '/sdk', headers, body: encodeCall(method, target, parameters)} as const
     const exchange = () =>
-      this.request(request, signal).andThen((response) =>
-        readBody(host, response, signal).andThen((body) => {
+      safeTry(
+        async function* (this: Session) {
+          const response = yield* this.request(request, signal)
+          const body = yield* readBody(host, response, signal)
+
           const reply = decodeReply(body.toString())
           if (reply?.name === 'Fault') return err(soapFailure(action, reply))
-          if (reply === undefined || response.statusCode !== 200)
+          if (reply === undefined || response.statusCode !== 200) {
             return fail(
               'protocol-error',
               `${host.address} did not answer like an ESXi host (HTTP ${response.statusCode})`,
             )
+          }
+
           const cookies = response.headers['set-cookie'] ?? []
           const renewed = cookies.find((line) => line.startsWith('vmware_soap_session='))?.split(';')[0]
           return ok({reply, cookie: renewed ?? cookie})
-        }),
+        }.bind(this),
       )
     return new ResultAsync(this.#limit.run('calls', exchange))
   }

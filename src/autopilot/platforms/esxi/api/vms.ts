@@ -153,9 +153,13 @@ function changePower(
   wanted: string,
   change: () => ResultAsync<unknown, Failure>,
 ): ResultAsync<unknown, Failure> {
-  return refresh(esxi, vm).andThen(({power}) =>
-    power === wanted ? ok(undefined) : change().andThen(() => awaitPower(esxi, vm, wanted)),
-  )
+  return safeTry(async function* () {
+    const {power} = yield* refresh(esxi, vm)
+    if (power === wanted) return ok(undefined)
+
+    yield* change()
+    return awaitPower(esxi, vm, wanted)
+  })
 }
 
 function awaitPower(esxi: Esxi, vm: Vm, wanted: string): ResultAsync<Vm, Failure> {

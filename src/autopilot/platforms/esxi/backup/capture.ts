@@ -154,9 +154,13 @@ function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | un
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): ResultAsync<void, Failure> {
   const pending = new PendingStart(context)
   if (!pending.isSet) return okAsync()
-  return refresh(esxi, vm).andThen(({isRunning}) =>
-    isRunning && mayStillStop ? ok() : powerOn(esxi, vm).andThen(() => pending.clear()),
-  )
+  return safeTry(async function* () {
+    const {isRunning} = yield* refresh(esxi, vm)
+    if (isRunning && mayStillStop) return ok()
+
+    yield* powerOn(esxi, vm)
+    return pending.clear()
+  })
 }
 
 async function findProblem({autopilot, service}: Context): Promise<string | undefined> {

@@ -247,18 +247,23 @@ class ConsistentReader {
 
   #copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {
     const {folder, selection} = this.files
-    return this.#list(programs).andThen((listing) => {
-      this.#recordChanges(before, listing)
-      const others = [...listing.values()].filter(
-        ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path) && !isMedia(path),
-      )
-      const recent = recentPaths(others).filter((path) => this.#isWatched(path))
-      const instant = {listing, copied: new Set([...this.#toCopy(), ...recent]), folder}
-      // List again even during a pause, because a process outside the containers may write too.
-      return copyFiles(instant, selection, programs)
-        .andThen(() => this.#list(programs))
-        .map((after) => ({...instant, torn: this.#recordChanges(listing, after)}))
-    })
+    return safeTry(
+      async function* (this: ConsistentReader) {
+        const listing = yield* this.#list(programs)
+        this.#recordChanges(before, listing)
+
+        const others = [...listing.values()].filter(
+          ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path) && !isMedia(path),
+        )
+        const recent = recentPaths(others).filter((path) => this.#isWatched(path))
+        const instant = {listing, copied: new Set([...this.#toCopy(), ...recent]), folder}
+        yield* copyFiles(instant, selection, programs)
+
+        // List again even during a pause, because a process outside the containers may write too.
+        const after = yield* this.#list(programs)
+        return ok({...instant, torn: this.#recordChanges(listing, after)})
+      }.bind(this),
+    )
   }
 
   #toCopy(): ByteString[] {

@@ -34,9 +34,11 @@ export function checkRestore({
   placement: {tree},
   site,
 }: Pick<ExactRestore, 'placement' | 'site'>): ResultAsync<void, Failure> {
-  return compare(site, tree, {readsContents: false}).andThen((changes) =>
-    discardStaged(site, changes).andThen(() => checkSpace(site, tree, changes)),
-  )
+  return safeTry(async function* () {
+    const changes = yield* compare(site, tree, {readsContents: false})
+    yield* discardStaged(site, changes)
+    return checkSpace(site, tree, changes)
+  })
 }
 
 /**

@@ -128,10 +128,12 @@ function fillGaps(
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
     const extracted = markForExtraction(tree, wanted)
     const changes = {...found, displaced: [], incoming, extracted, warnings: []}
-    const moved = discardStaged(site, found)
-      .andThen(() => checkSpace(site, tree, changes))
-      .andThen(() => stage(site, source, placement, changes))
-      .andThen((staged) => moveIntoGaps(site, staged))
+    const moved = safeTry(async function* () {
+      yield* discardStaged(site, found)
+      yield* checkSpace(site, tree, changes)
+      const staged = yield* stage(site, source, placement, changes)
+      return moveIntoGaps(site, staged)
+    })
     const taken = new Set(yield* withCleanup(moved, async () => discardStaged(site, found)))
 
     const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))

@@ -1,4 +1,4 @@
-import {ok, Result, ResultAsync} from 'neverthrow'
+import {ok, Result, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec, withBackupDefault, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
@@ -8,7 +8,7 @@ import {containerOptions, containerSpec, type ContainerOptions, type containerFl
 import {guestRequest, mergeOptions, type InputEnvironment} from './description.js'
 import {typedGuest, type GuestArgs} from './guest-options.js'
 import {fieldNames, sentOptions} from './options.js'
-import {keysOfFile, readOrders, type GuestCreateInput, type GuestCreateRequests, type ReadFlags} from './read.js'
+import {keysOfFile, readBatches, type GuestCreateInput, type GuestBatches, type ReadFlags} from './read.js'
 
 import type {ContextSettings, MachineClass} from '../../config/configuration.js'
 import type {ContainerSetup} from '../../domain/create/container-setup.js'
@@ -49,14 +49,14 @@ export function mergeContainerOptions(typed: ContainerOptions, file: ContainerOp
  * @returns a `usage` failure that names the flag
  */
 export function containerRequest(
-  ask: ContainerOptions,
+  options: ContainerOptions,
   environment: ContainerInputEnvironment,
 ): Result<ContainerCreateRequest, Failure> {
-  const {download = false, templateStorage} = ask
-  return guestRequest('lxc', ask, environment).andThen((request) =>
+  const {download = false, templateStorage} = options
+  return guestRequest('lxc', options, environment).andThen((request) =>
     Result.combine([
-      sourceOf(ask, environment.machineClass),
-      setupOf(ask, environment.sshKeys),
+      sourceOf(options, environment.machineClass),
+      setupOf(options, environment.sshKeys),
       checkPassword(environment),
     ]).map(([source, setup]) => ({
       ...request,
@@ -68,8 +68,8 @@ export function containerRequest(
 }
 
 /** The source on the command line, or that of the machine class. Machine classes with a disk image are only for VMs. */
-function sourceOf(ask: ContainerOptions, machineClass: MachineClass | undefined): Result<ContainerSource, Failure> {
-  const {linked = false, oci, template} = ask
+function sourceOf(options: ContainerOptions, machineClass: MachineClass | undefined): Result<ContainerSource, Failure> {
+  const {linked = false, oci, template} = options
   if (template !== undefined && oci !== undefined) {
     return fail('usage', `cannot combine a template ("${template}") with --oci`, {
       hint: 'Leave one of them out',
@@ -88,34 +88,37 @@ function sourceOf(ask: ContainerOptions, machineClass: MachineClass | undefined)
   const name = template ?? machineClass?.template
   if (name?.includes(':') === true) return onlyGuests({kind: 'volume', volume: name})
   if (name !== undefined) {
-    const namedBy = template === undefined ? ask.class : undefined
+    const namedBy = template === undefined ? options.class : undefined
     return ok({kind: 'appliance', name, linked, ...(namedBy !== undefined && {namedBy})})
   }
 
   const hint = 'Name a template, e.g. debian-12, or use --oci'
   return machineClass?.image === undefined
     ? fail('usage', 'no template given', {hint})
-    : fail('usage', `the machine class "${ask.class}" uses a disk image, which works only for VMs`, {
+    : fail('usage', `the machine class "${options.class}" uses a disk image, which works only for VMs`, {
         hint,
-        details: {field: 'class', class: ask.class, image: machineClass.image},
+        details: {field: 'class', class: options.class, image: machineClass.image},
       })
 }
 
-function setupOf(ask: ContainerOptions, sshKeys: readonly string[] | undefined): Result<ContainerSetup, Failure> {
-  const {privileged} = ask
-  return Result.combine([disksOf(ask), netsOf(ask), featuresOf(ask), sentOptions(containerOptions, ask)]).map(
-    ([disks, nets, features, options]) => ({
-      ...disks,
-      ...nets,
-      ...features,
-      options,
-      ...defined({privileged, sshKeys}),
-    }),
-  )
+function setupOf(options: ContainerOptions, sshKeys: readonly string[] | undefined): Result<ContainerSetup, Failure> {
+  const {privileged} = options
+  return Result.combine([
+    disksOf(options),
+    netsOf(options),
+    featuresOf(options),
+    sentOptions(containerOptions, options),
+  ]).map(([disks, nets, features, sent]) => ({
+    ...disks,
+    ...nets,
+    ...features,
+    options: sent,
+    ...defined({privileged, sshKeys}),
+  }))
 }
 
-function disksOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'mounts' | 'rootDisk'>, Failure> {
-  const {diskSize, mounts = [], rootfs} = ask
+function disksOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'mounts' | 'rootDisk'>, Failure> {
+  const {diskSize, mounts = [], rootfs} = options
   if (rootfs !== undefined && diskSize !== undefined) {
     return fail('usage', '--rootfs and --disk-size describe the same disk', {
       hint: 'Add the size to --rootfs: local-lvm:16GiB',
@@ -138,8 +141,8 @@ function mountOf(spec: string): Result<DiskSpec, Failure> {
 }
 
 /** The NICs: a single one from the short flags, or any number from `--net`. */
-function netsOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'netless' | 'nets'>, Failure> {
-  const {firewall, gateway: gw, gateway6: gw6, ip, ip6, mac: hwaddr, nets = [], vlan: tag} = ask
+function netsOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'netless' | 'nets'>, Failure> {
+  const {firewall, gateway: gw, gateway6: gw6, ip, ip6, mac: hwaddr, nets = [], vlan: tag} = options
   const given = {ip, gw, ip6, gw6, tag, hwaddr, firewall: firewall === undefined ? undefined : Number(firewall)}
   const short = Object.entries(given).flatMap(([key, value]) => (value === undefined ? [] : [`${key}=${value}`]))
   if (nets.length > 0 && short.length > 0) {
@@ -159,10 +162,10 @@ function netsOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'net
 }
 
 /** Also accepts the lists of `pct`, such as `keyctl=1,nesting=1`. Nesting is separate, because it has a default. */
-function featuresOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'features' | 'nesting'>, Failure> {
+function featuresOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'features' | 'nesting'>, Failure> {
   const features: string[] = []
-  let {nesting} = ask
-  for (const {key, value} of (ask.features ?? []).flatMap(splitPropertyString)) {
+  let {nesting} = options
+  for (const {key, value} of (options.features ?? []).flatMap(splitPropertyString)) {
     const feature = (key === undefined ? `${value}=1` : `${key}=${normalBoolean(value)}`).trim()
     const details = {field: 'feature', value: feature}
     if (!/^(?:force_rw_sys|fuse|keyctl|mknod|nesting)=[01]$|^mount=[\w; ]+$/.test(feature)) {
@@ -203,46 +206,42 @@ function checkPassword({password}: InputEnvironment): Result<void, Failure> {
 
 /**
  * Reads the request from the flags and their sources: a file, a machine class, keys, stdin. Fails with `usage` for
- * invalid or conflicting options, and otherwise like `readOrders` and `readAccess`.
+ * invalid or conflicting options, and otherwise like `readBatches` and `readAccess`.
  */
 export function readContainerCreate(
   args: GuestArgs,
   flags: ReadFlags & Partial<Pick<FlagValues<typeof containerFlags>, 'no-net' | 'set'>>,
   context: ContextSettings,
   input: GuestCreateInput,
-): ResultAsync<GuestCreateRequests<ContainerCreateRequest>, Failure> {
-  const options = typedGuest(containerOptions, args, flags) as ContainerOptions
-  const typed = flags['no-net'] === true ? {...options, nets: ['none']} : options
+): ResultAsync<GuestBatches<ContainerCreateRequest>, Failure> {
+  const given = typedGuest(containerOptions, args, flags) as ContainerOptions
+  const typed = flags['no-net'] === true ? {...given, nets: ['none']} : given
   const fieldOf = fieldNames({'': {...containerOptions, ...keyOption}}, {...flags}, flags.file)
-  return readOrders(
-    {typed, schema: containerSpec, merge: mergeContainerOptions, flags},
-    input,
-    () =>
-      ResultAsync.combine([
-        readAccess(flags, input),
-        readPairs(flags.set ?? [], input.runtime)
-          .andThen((pairs) => othersOf('lxc', pairs))
-          .andThrough((set) => checkSet(set, typed)),
-      ]),
-    ({ask, machineClass}, [{password, sshKeys: typedKeys}, {env, ...others}]) =>
-      keysOfFile(ask.sshKeys, 'sshKeys')
-        .andThen((keys) => {
-          const waitFor = flags['wait-for'] ?? []
-          return containerRequest(ask, {
-            context,
-            waitFor,
-            ...defined({machineClass, password, sshKeys: typedKeys ?? keys}),
-          })
-        })
-        .map((request) => ({
-          ...request,
-          setup: {
-            ...request.setup,
-            nets: numberedNets(request.setup.nets),
-            options: {...request.setup.options, ...others, ...(env !== undefined && {env: new Secret(env)})},
-          },
-          fetch: {...request.fetch, download: ask.download ?? ('auto' as const)},
-          fieldOf,
-        })),
+  const readInputs = () =>
+    ResultAsync.combine([
+      readAccess(flags, input),
+      readPairs(flags.set ?? [], input.runtime)
+        .andThen((pairs) => othersOf('lxc', pairs))
+        .andThrough((set) => checkSet(set, typed)),
+    ])
+
+  const sources = {typed, schema: containerSpec, merge: mergeContainerOptions, flags}
+  return readBatches(sources, input, readInputs, ({options, machineClass}, [access, {env, ...set}]) =>
+    safeTry(function* () {
+      const fileKeys = yield* keysOfFile(options.sshKeys, 'sshKeys')
+      const request = yield* containerRequest(options, {
+        context,
+        waitFor: flags['wait-for'] ?? [],
+        ...defined({machineClass, password: access.password, sshKeys: access.sshKeys ?? fileKeys}),
+      })
+
+      const setup = {
+        ...request.setup,
+        nets: numberedNets(request.setup.nets),
+        options: {...request.setup.options, ...set, ...(env !== undefined && {env: new Secret(env)})},
+      }
+      const fetch = {...request.fetch, download: options.download ?? ('auto' as const)}
+      return ok({...request, setup, fetch, fieldOf})
+    }),
   )
 }

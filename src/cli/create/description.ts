@@ -50,10 +50,21 @@ export function mergeOptions<A extends object>(
  */
 export function guestRequest(
   type: GuestType,
-  ask: GuestFileOptions,
+  options: GuestFileOptions,
   {context, machineClass, password, waitFor}: InputEnvironment,
 ): Result<GuestCreateRequest, Failure> {
-  const {bridge, cores, diskSize, memory, memoryCeiling = context.memoryCeiling, name, pool, storage, tags, vmid} = ask
+  const {
+    bridge,
+    cores,
+    diskSize,
+    memory,
+    memoryCeiling = context.memoryCeiling,
+    name,
+    pool,
+    storage,
+    tags,
+    vmid,
+  } = options
   if (name === undefined) {
     return fail('usage', `missing ${guestNoun(type)} name`, {
       hint: 'Add NAME, or name: in the file',
@@ -69,11 +80,11 @@ export function guestRequest(
     storage,
     tags,
   })
-  return nodeOf(ask, machineClass).map((node) => ({
+  return nodeOf(options, machineClass).map((node) => ({
     name,
     ...node,
     ...defined({vmid, memoryCeiling}),
-    ...(ask.overcommit === true && {overcommit: true}),
+    ...(options.overcommit === true && {overcommit: true}),
     layers: {
       requested,
       ...defined({machineClass}),
@@ -81,25 +92,25 @@ export function guestRequest(
       defaults: context.defaults,
     },
     ...defined({password}),
-    start: ask.start ?? false,
+    start: options.start ?? false,
     waitFor,
-    removeOnFailure: ask.rmOnFailure ?? false,
+    removeOnFailure: options.rmOnFailure ?? false,
     rootLogin: context.login?.kind === 'password' && context.login.username === 'root@pam',
   }))
 }
 
 /** Returns the requested node. A machine class that names a node allows only that node. */
 function nodeOf(
-  ask: GuestFileOptions,
+  options: GuestFileOptions,
   machineClass: MachineClass | undefined,
 ): Result<Pick<GuestCreateRequest, 'boundBy' | 'node'>, Failure> {
   const bound = machineClass?.node
-  const open = ask.node === undefined || ask.node === 'auto'
-  if (bound === undefined) return ok(open ? {} : {node: ask.node})
-  if (open) return ok({node: bound, boundBy: ask.class ?? ''})
-  if (ask.node === bound) return ok({node: bound})
-  return fail('usage', `the machine class "${ask.class}" is bound to ${bound}, not ${ask.node}`, {
+  const open = options.node === undefined || options.node === 'auto'
+  if (bound === undefined) return ok(open ? {} : {node: options.node})
+  if (open) return ok({node: bound, boundBy: options.class ?? ''})
+  if (options.node === bound) return ok({node: bound})
+  return fail('usage', `the machine class "${options.class}" is bound to ${bound}, not ${options.node}`, {
     hint: 'Leave --node out, or use another class',
-    details: {field: 'node', class: ask.class, node: bound},
+    details: {field: 'node', class: options.class, node: bound},
   })
 }

@@ -13,7 +13,7 @@ import {readVmCreate} from './vm.js'
 import type {GuestKind} from '../../services/create/kind.js'
 import type {GuestPreview} from '../../services/create/report.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
-import type {GuestCreateInput, GuestCreateRequests} from './read.js'
+import type {GuestCreateInput, GuestBatches} from './read.js'
 
 interface SpecPlanRequest {
   readonly file: string
@@ -40,7 +40,7 @@ export function planOfSpec(
 }
 
 /** Plans the guests with duplicate names allowed, because names do not influence the choice of the node. */
-function previews<R extends GuestCreateRequest>(pve: Pve, kind: GuestKind<R>, {orders}: GuestCreateRequests<R>) {
-  const open = orders.map((order) => ({...order, request: {...order.request, allowDuplicate: true}}))
+function previews<R extends GuestCreateRequest>(pve: Pve, kind: GuestKind<R>, {batches}: GuestBatches<R>) {
+  const open = batches.map((batch) => ({...batch, request: {...batch.request, allowDuplicate: true}}))
   return planGuests(pve, kind, open).map((plans) => plans.map(({preview}) => preview))
 }

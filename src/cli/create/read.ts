@@ -1,5 +1,5 @@
 import type * as z from 'zod/mini'
-import {ok, Result, ResultAsync, okAsync} from 'neverthrow'
+import {ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parsePublicKeys} from '../../domain/text/ssh-key.js'
@@ -22,8 +22,8 @@ export interface GuestCreateInput extends AccessInput {
 }
 
 /** The guests to create. */
-export interface GuestCreateRequests<R> {
-  readonly orders: readonly GuestBatch<R>[]
+export interface GuestBatches<R> {
+  readonly batches: readonly GuestBatch<R>[]
   /** True if the result is a list, even for a single guest. */
   readonly several: boolean
 }
@@ -32,56 +32,61 @@ export interface GuestCreateRequests<R> {
 export type ReadFlags = AccessFlags & Partial<CreationFlags> & UserDataFlags & VariableFlags
 
 /** The options on the command line, and how to merge them with those of a file. */
-interface AskReader<A> {
-  readonly typed: A
-  readonly schema: z.ZodMiniType<A>
-  readonly merge: (typed: A, file: A) => A
+interface OptionSources<Options> {
+  readonly typed: Options
+  readonly schema: z.ZodMiniType<Options>
+  readonly merge: (typed: Options, file: Options) => Options
   readonly flags: ReadFlags
 }
 
-interface OptionReader<A> {
-  readonly ask: A
+/** The merged options of a guest, and the machine class that they name. */
+interface OptionsWithClass<Options> {
+  readonly options: Options
   readonly machineClass?: MachineClass
 }
 
 /**
- * Reads the file and the machine classes, and creates a request for each guest. Fails with `usage` for an invalid file
+ * Reads the file and the machine classes, and makes a batch of each description. Fails with `usage` for an invalid file
  * or conflicting flags, and otherwise like `machineClassNamed`.
- * @param readMore reads the sources of other flags, e.g. a password from stdin. It is called after the file was
+ * @param readInputs reads the sources of other flags, e.g. a password from stdin. It is called after the file was
  * checked, so that users do not type a password in vain
  */
-export function readOrders<A extends GuestFileOptions, M, R>(
-  {flags, merge, schema, typed}: AskReader<A>,
+export function readBatches<Options extends GuestFileOptions, Inputs, R>(
+  {flags, merge, schema, typed}: OptionSources<Options>,
   {runtime, environment}: GuestCreateInput,
-  readMore: () => ResultAsync<M, Failure>,
-  requestOf: (read: OptionReader<A>, more: M) => Result<R, Failure>,
-): ResultAsync<GuestCreateRequests<R>, Failure> {
-  const {file} = flags
-  const readFile = (): ResultAsync<Values<A>, Failure> =>
-    file === undefined ? okAsync({values: [{} as A], several: false}) : readGuestSpecs(file, schema, runtime)
-  return checkStdin(flags)
-    .asyncAndThen(readFile)
-    .andThen(({several, values}) =>
-      checkShared(typed, values.length, file)
-        .asyncAndThen(() => ResultAsync.combine(values.map((spec) => withClass(merge(typed, spec), environment))))
-        .andThen((asks) => checkWait(asks, several || asks[0]?.ask.count !== undefined, flags.wait))
-        .andThen(({asks, several: all}) =>
-          readMore()
-            .andThen((more) =>
-              Result.combine(
-                asks.map((read) => {
-                  const {count} = read.ask
-                  return requestOf(read, more).map((request) => ({request, ...(count !== undefined && {count})}))
-                }),
-              ),
-            )
-            .map((orders) => ({orders, several: all})),
-        ),
-    )
+  readInputs: () => ResultAsync<Inputs, Failure>,
+  buildRequest: (guest: OptionsWithClass<Options>, inputs: Inputs) => Result<R, Failure>,
+): ResultAsync<GuestBatches<R>, Failure> {
+  return safeTry(async function* () {
+    yield* checkStdin(flags)
+
+    const noFile: Values<Options> = {values: [{} as Options], several: false}
+    const file = flags.file === undefined ? noFile : yield* readGuestSpecs(flags.file, schema, runtime)
+    yield* checkShared(typed, file.values.length, flags.file)
+
+    const guests = yield* ResultAsync.combine(file.values.map((spec) => withClass(merge(typed, spec), environment)))
+    const several = file.several || guests[0]?.options.count !== undefined
+    if (several && flags.wait === false) {
+      return fail('usage', '--no-wait is for a single guest', {
+        hint: 'Leave --no-wait out',
+        details: {field: '--no-wait'},
+      })
+    }
+
+    const inputs = yield* readInputs()
+    const batches: GuestBatch<R>[] = []
+    for (const guest of guests) {
+      const request = yield* buildRequest(guest, inputs)
+      const {count} = guest.options
+      batches.push(count === undefined ? {request} : {request, count})
+    }
+
+    return ok({batches, several})
+  })
 }
 
 /** Refuses to use stdin for two flags. */
-function checkStdin({file, ...flags}: AskReader<unknown>['flags']): Result<void, Failure> {
+function checkStdin({file, ...flags}: ReadFlags): Result<void, Failure> {
   const readsLogin = flags['password-stdin'] === true || (flags['ssh-key'] ?? []).includes('-')
   if (flags['env-from']?.includes('-') && (file === '-' || readsLogin || flags['user-data'] === '-')) {
     return fail('usage', 'stdin can only be used once', {
@@ -105,38 +110,24 @@ function checkStdin({file, ...flags}: AskReader<unknown>['flags']): Result<void,
 
 /** Refuses a name or VMID on the command line if the file describes several guests. */
 function checkShared({name, vmid}: GuestFileOptions, guests: number, file = ''): Result<void, Failure> {
-  const field = name === undefined ? (vmid === undefined ? undefined : '--vmid') : 'NAME'
-  if (guests === 1 || field === undefined) return ok(undefined)
+  if (guests === 1 || (name === undefined && vmid === undefined)) return ok(undefined)
+
+  const field = name === undefined ? '--vmid' : 'NAME'
   return fail('usage', `${field} is for one guest, but ${file} describes ${guests}`, {
     hint: `Set it for each guest in the file`,
     details: {field, guests},
   })
 }
 
-/**
- * Loads the machine class of a guest, and applies its count. Fails with `usage` if `--no-wait` is used for several
- * guests, and otherwise like `machineClassNamed`.
- */
-export function withClass<A extends GuestFileOptions>(
-  ask: A,
+/** Loads the machine class of a guest, and applies its count. Fails like `machineClassNamed`. */
+export function withClass<Options extends GuestFileOptions>(
+  options: Options,
   environment: AppEnvironment,
-): ResultAsync<OptionReader<A>, Failure> {
-  if (ask.class === undefined) return okAsync({ask})
-  return machineClassNamed(environment, ask.class).map((machineClass) => {
-    const count = ask.count ?? machineClass.count
-    return {ask: {...ask, ...(count !== undefined && {count})}, machineClass}
-  })
-}
-
-function checkWait<A>(
-  asks: readonly OptionReader<A>[],
-  several: boolean,
-  wait = true,
-): Result<{asks: readonly OptionReader<A>[]; several: boolean}, Failure> {
-  if (wait || !several) return ok({asks, several})
-  return fail('usage', '--no-wait is for a single guest', {
-    hint: 'Leave --no-wait out',
-    details: {field: '--no-wait'},
+): ResultAsync<OptionsWithClass<Options>, Failure> {
+  if (options.class === undefined) return okAsync({options})
+  return machineClassNamed(environment, options.class).map((machineClass) => {
+    const count = options.count ?? machineClass.count
+    return {options: {...options, ...(count !== undefined && {count})}, machineClass}
   })
 }
 

@@ -1,4 +1,5 @@
-import {ok, Result, ResultAsync} from 'neverthrow'
+import {err, ok, Result, ResultAsync, safeTry} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec} from '../../domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
@@ -12,7 +13,7 @@ import {readCloudInit} from './cloud-init-flags.js'
 import {guestRequest, mergeOptions, type InputEnvironment} from './description.js'
 import {typedGuest, type GuestArgs} from './guest-options.js'
 import {fieldNames, sentOptions} from './options.js'
-import {keysOfFile, readOrders, type GuestCreateInput, type GuestCreateRequests, type ReadFlags} from './read.js'
+import {keysOfFile, readBatches, type GuestCreateInput, type GuestBatches, type ReadFlags} from './read.js'
 import {cloudInitKeys, vmOptions, vmSpec, type VmOptions, type vmFlags} from './vm-options.js'
 
 import type {ContextSettings} from '../../config/configuration.js'
@@ -45,46 +46,61 @@ export function mergeVmOptions(typed: VmOptions, file: VmOptions): VmOptions {
  * Builds the request.
  * @returns a `usage` failure that names the flag
  */
-export function vmRequest(ask: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
-  return guestRequest('qemu', ask, environment).andThen((request) =>
-    Result.combine([sourceOf(ask, environment), hardwareOf(ask, environment.options)]).map(([source, hardware]) => ({
-      ...request,
-      ...source,
-      hardware: {...hardware, ...defined({cdroms: environment.cdroms})},
-      cloudInit: {...defined(ask.cloudInit ?? {}), ...environment.cloudInit},
-    })),
+export function vmRequest(options: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
+  return guestRequest('qemu', options, environment).andThen((request) =>
+    Result.combine([sourceOf(options, environment), hardwareOf(options, environment.options)]).map(
+      ([source, hardware]) => ({
+        ...request,
+        ...source,
+        hardware: {...hardware, ...defined({cdroms: environment.cdroms})},
+        cloudInit: {...defined(options.cloudInit ?? {}), ...environment.cloudInit},
+      }),
+    ),
   )
 }
 
 /** The only source on the command line or in the file, or else that of the machine class. */
 function sourceOf(
-  ask: VmOptions,
+  options: VmOptions,
   environment: VmInputEnvironment,
 ): Result<Pick<VmCreateRequest, 'images' | 'source'>, Failure> {
-  const {cdroms, machineClass} = environment
-  const {checksum, empty, image, imageStorage, iso, linked = false, template} = ask
-  const given = [template, iso, image, empty === true ? '' : undefined].filter((source) => source !== undefined)
+  const given = compact([
+    options.template !== undefined && 'TEMPLATE',
+    options.iso !== undefined && '--iso',
+    options.image !== undefined && '--image',
+    options.empty && '--empty',
+  ])
   if (given.length > 1) {
-    const words = [template === undefined ? [] : 'TEMPLATE', iso === undefined ? [] : '--iso']
-    const both = [...words, image === undefined ? [] : '--image', empty === true ? '--empty' : []].flat()
-    return fail('usage', `a VM has one source, but you gave ${both.join(' and ')}`, {
-      hint: 'Use only one of them',
-    })
+    return fail('usage', `a VM has one source, but you gave ${given.join(' and ')}`, {hint: 'Use only one of them'})
   }
 
-  const from = given.length === 0 ? {template: machineClass?.template, image: machineClass?.image} : {template, image}
-  const onlyFor = (flag: string, what: string): Result<never, Failure> =>
-    fail('usage', `${flag} needs ${what}`, {hint: 'Leave it out', details: {field: flag}})
-  if (linked && from.template === undefined) return onlyFor('--linked', 'a template')
-  if (linked && ask.diskFormat !== undefined) return onlyFor('--disk-format', 'a full clone')
-  if ((checksum !== undefined || imageStorage !== undefined) && (from.image ?? iso) === undefined)
-    return onlyFor(checksum === undefined ? '--image-storage' : '--checksum', '--image or --iso')
-  if (cdroms !== undefined && from.template !== undefined) return onlyFor('--cdrom', '--iso, --image or --empty')
-  if (from.template !== undefined) return ok({source: {kind: 'template', template: from.template, linked}})
-  const files = {...ask, image: from.image}
-  return unresolvedImages(files, environment).andThen((images) =>
-    fileSourceOf(files, images).map((source) => ({source, ...(images.length > 0 && {images})})),
+  const {cdroms, machineClass} = environment
+  const chosen =
+    given.length === 0 ? {...options, template: machineClass?.template, image: machineClass?.image} : options
+  const checked = checkSourceFlags(chosen, cdroms !== undefined)
+  if (checked.isErr()) return err(checked.error)
+
+  const {linked = false, template} = chosen
+  if (template !== undefined) return ok({source: {kind: 'template', template, linked}})
+
+  return unresolvedImages(chosen, environment).andThen((images) =>
+    fileSourceOf(chosen, images).map((source) => ({source, ...(images.length > 0 && {images})})),
   )
+}
+
+/** Refuses flags that only apply to another kind of source. */
+function checkSourceFlags(options: VmOptions, hasCdroms: boolean): Result<void, Failure> {
+  const isClone = options.template !== undefined
+  const hasFile = options.image !== undefined || options.iso !== undefined
+  const needs = (flag: string, what: string): Result<never, Failure> =>
+    fail('usage', `${flag} needs ${what}`, {hint: 'Leave it out', details: {field: flag}})
+
+  if (options.linked && !isClone) return needs('--linked', 'a template')
+  if (options.linked && options.diskFormat !== undefined) return needs('--disk-format', 'a full clone')
+  if (options.checksum !== undefined && !hasFile) return needs('--checksum', '--image or --iso')
+  if (options.imageStorage !== undefined && !hasFile) return needs('--image-storage', '--image or --iso')
+  if (hasCdroms && isClone) return needs('--cdrom', '--iso, --image or --empty')
+  return ok(undefined)
 }
 
 function fileSourceOf(
@@ -106,19 +122,19 @@ function fileSourceOf(
   })
 }
 
-function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
-  const {boot, diskFormat, disks = [], firmware, nets = [], secureBoot, serial, tpm} = ask
+function hardwareOf(options: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
+  const {boot, diskFormat, disks = [], firmware, nets = [], secureBoot, serial, tpm} = options
   const none = (values: readonly string[]): boolean => values.length === 1 && values[0] === 'none'
   return Result.combine([
     none(disks) ? ok([]) : Result.combine(disks.map((spec) => parseDiskSpec(spec, 'qemu'))),
     none(nets) ? ok([]) : Result.combine(nets.map((spec) => parseNetSpec(spec, 'qemu'))),
-    sentOptions(vmOptions, {osType: windowsOn(ask.iso ?? ''), ...ask}),
-    othersOf('qemu', {...ask.options, ...set}),
-    firstNicOf(ask),
-  ]).map(([diskSpecs, netSpecs, options, others, firstNic]) => ({
+    sentOptions(vmOptions, {osType: windowsOn(options.iso ?? ''), ...options}),
+    othersOf('qemu', {...options.options, ...set}),
+    firstNicOf(options),
+  ]).map(([diskSpecs, netSpecs, sent, others, firstNic]) => ({
     disks: diskSpecs,
     nets: netSpecs,
-    options: {...options, ...others},
+    options: {...sent, ...others},
     ...(none(disks) && {diskless: true}),
     ...(none(nets) && {netless: true}),
     ...defined({boot, diskFormat, firmware, firstNic, secureBoot, serial, tpm}),
@@ -157,40 +173,41 @@ function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
 
 /**
  * Reads the request from the flags and their sources: a file, a machine class, keys, stdin. Fails with `usage` for
- * invalid or conflicting options, and otherwise like `readOrders` and `readAccess`.
+ * invalid or conflicting options, and otherwise like `readBatches` and `readAccess`.
  */
 export function readVmCreate(
   args: GuestArgs,
   flags: ReadFlags & Partial<Pick<FlagValues<typeof vmFlags>, 'cdrom' | 'set'>>,
   context: ContextSettings,
   input: GuestCreateInput,
-): ResultAsync<GuestCreateRequests<VmCreateRequest>, Failure> {
+): ResultAsync<GuestBatches<VmCreateRequest>, Failure> {
   const typed = typedGuest(vmOptions, args, flags) as VmOptions
   const fieldOf = fieldNames({'': vmOptions, 'cloudInit.': cloudInitKeys}, {...flags}, flags.file)
-  return readOrders(
-    {typed, schema: vmSpec, merge: mergeVmOptions, flags},
-    input,
-    () =>
-      ResultAsync.combine([
-        readCloudInit(flags, input),
-        readPairs(flags.set ?? [], input.runtime),
-        readUserData(flags, input.runtime),
-      ]),
-    ({ask, machineClass}, [{password, spec}, options, userData]) =>
-      keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys')
-        .andThen((sshKeys) =>
-          vmRequest(ask, {
-            ...typedImages(typed, flags.cdrom, input.runtime.cwd),
-            context,
-            options,
-            waitFor: flags['wait-for'] ?? [],
-            cloudInit: {...defined({sshKeys}), ...spec},
-            ...defined({machineClass, password}),
-          }),
-        )
-        .andThrough((request) => checkImagePath(typed, request))
-        .andThen((request) => withUserData(request, userData, flags.timeout))
-        .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf}))
-        .andThrough((request) => checkSet(options, typed, request)),
+  const readInputs = () =>
+    ResultAsync.combine([
+      readCloudInit(flags, input),
+      readPairs(flags.set ?? [], input.runtime),
+      readUserData(flags, input.runtime),
+    ])
+
+  const sources = {typed, schema: vmSpec, merge: mergeVmOptions, flags}
+  return readBatches(sources, input, readInputs, ({options, machineClass}, [cloudInit, set, userData]) =>
+    safeTry(function* () {
+      const sshKeys = yield* keysOfFile(options.cloudInit?.sshKeys, 'cloudInit.sshKeys')
+      const described = yield* vmRequest(options, {
+        ...typedImages(typed, flags.cdrom, input.runtime.cwd),
+        context,
+        options: set,
+        waitFor: flags['wait-for'] ?? [],
+        cloudInit: {...defined({sshKeys}), ...cloudInit.spec},
+        ...defined({machineClass, password: cloudInit.password}),
+      })
+      yield* checkImagePath(typed, described)
+
+      const request = withNumberedNets(yield* withUserData(described, userData, flags.timeout))
+      yield* checkSet(set, typed, request)
+
+      return ok({...request, minDiskBytes: IMAGE_DISK_BYTES, fieldOf})
+    }),
   )
 }

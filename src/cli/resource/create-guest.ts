@@ -32,9 +32,9 @@ export function guestRequestOf(
   context: ContextSettings,
   environment: AppEnvironment,
 ): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure> {
-  const read = <Ask extends GuestFileOptions, Request>(
-    spec: ZodMiniType<Ask> & {readonly shape: object},
-    build: (ask: Ask, input: InputEnvironment) => Result<Request, Failure>,
+  const read = <Options extends GuestFileOptions, Request>(
+    spec: ZodMiniType<Options> & {readonly shape: object},
+    build: (options: Options, input: InputEnvironment) => Result<Request, Failure>,
   ): ResultAsync<Request, Failure> => {
     const parsed = spec.safeParse(creationKeys(document, spec.shape))
     if (!parsed.success) {
@@ -44,27 +44,27 @@ export function guestRequestOf(
       })
     }
 
-    return withClass(parsed.data, environment).andThen(({ask, machineClass}) => {
+    return withClass(parsed.data, environment).andThen(({options, machineClass}) => {
       // The identity of a guest must not depend on the config file of the user who applies its file.
-      if (ask.count !== undefined && document['count'] === undefined)
-        return fail('usage', `the machine class "${ask.class}" has a count`, {
-          hint: `Add count: ${ask.count} to the file`,
+      if (options.count !== undefined && document['count'] === undefined)
+        return fail('usage', `the machine class "${options.class}" has a count`, {
+          hint: `Add count: ${options.count} to the file`,
         })
-      return build(ask, {context, waitFor: [], ...defined({machineClass, password})})
+      return build(options, {context, waitFor: [], ...defined({machineClass, password})})
     })
   }
 
   if (kind === 'lxc') {
-    return read(containerSpec, (ask, input) =>
-      keysOfFile(ask.sshKeys, 'sshKeys').andThen((sshKeys) =>
-        containerRequest(ask, {...input, ...defined({sshKeys}), hasExactMounts: true}),
+    return read(containerSpec, (options, input) =>
+      keysOfFile(options.sshKeys, 'sshKeys').andThen((sshKeys) =>
+        containerRequest(options, {...input, ...defined({sshKeys}), hasExactMounts: true}),
       ),
     )
   }
 
-  return read(vmSpec, (ask, input) =>
-    keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys').andThen((sshKeys) =>
-      vmRequest(ask, {...input, options: {}, cloudInit: defined({sshKeys})}),
+  return read(vmSpec, (options, input) =>
+    keysOfFile(options.cloudInit?.sshKeys, 'cloudInit.sshKeys').andThen((sshKeys) =>
+      vmRequest(options, {...input, options: {}, cloudInit: defined({sshKeys})}),
     ),
   )
 }

@@ -60,10 +60,10 @@ export function planContainer(
     const {mount: disks} = flags as {readonly mount?: readonly string[]}
     const mount = disks?.map((disk) => (/,backup\b/.test(disk) ? disk : `${disk},backup=no`))
     const chosen = {...usual, ...flags, ...(mount && {mount}), description}
-    const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
+    const [batch] = (yield* readContainerCreate({name, template}, chosen, context, input)).batches
     if (existing !== undefined) {
       // The command-line flags only configure a new container, so do not require an existing container to match them.
-      const expected = {...expectedBy(CONTAINERS, order!.request), settings: undefined}
+      const expected = {...expectedBy(CONTAINERS, batch!.request), settings: undefined}
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({
         text: start === undefined ? '' : existingStep(start.preview),
@@ -71,7 +71,7 @@ export function planContainer(
       })
     }
 
-    const [plan] = yield* planGuests(pve, CONTAINERS, [order!])
+    const [plan] = yield* planGuests(pve, CONTAINERS, [batch!])
     return ok<ContainerPlan>({
       text: newGuestText('create', plan!.guest, terminalWidth(input.runtime.stdout)),
       apply: (apply) =>

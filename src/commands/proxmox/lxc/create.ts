@@ -5,6 +5,10 @@ import {GuestCreateCommand, type GuestCreateOutput} from '../../../cli/create/cr
 import {setupScriptOf} from '../../../cli/create/setup-script.js'
 import {readUserData} from '../../../cli/create/user-data-flag.js'
 import {parseUserScript} from '../../../domain/guest-config/user-data.js'
+import type {GuestArgs} from '../../../cli/create/guest-options.js'
+import type {GuestBatches} from '../../../cli/create/read.js'
+import type {FlagValues} from '../../../cli/list-command.js'
+import type {ContainerCreateRequest} from '../../../services/create/request.js'
 import {CONTAINERS} from '../../../services/create/container.js'
 import {withVariables} from '../../../cli/guest-config/variable-flags.js'
 
@@ -72,6 +76,17 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   async run(): Promise<GuestCreateOutput> {
     const {args, flags} = await this.parse(LxcCreate)
+    const requested = await this.readRequests(args, flags)
+
+    const {plans} = await this.plan(CONTAINERS, requested, flags)
+
+    return this.apply(this.unwrap(plans), requested, flags)
+  }
+
+  private async readRequests(
+    args: GuestArgs,
+    flags: FlagValues<typeof containerFlags>,
+  ): Promise<GuestBatches<ContainerCreateRequest>> {
     // The errors for a wrong name or template would print the value, which may be a password.
     if ([args.name, args.template].some((word = '') => /^\w+=/.test(word) && !word.startsWith('vmid='))) {
       this.fail('usage', 'unexpected KEY=VALUE argument', {
@@ -80,11 +95,16 @@ The settings of a new guest come from these sources, highest priority first: fla
     }
 
     const set = await this.unwrap(withVariables(this, flags.set ?? [], flags))
-    const request = await this.unwrap(readContainerCreate(args, {...flags, set}, await this.settings(), this.input))
+    const requested = await this.unwrap(readContainerCreate(args, {...flags, set}, await this.settings(), this.input))
+
     const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))
-    if (userData === undefined) return this.create(CONTAINERS, request, flags)
+    if (userData === undefined) return this.completeRequests(CONTAINERS, requested, flags)
+
     const setupScript = await setupScriptOf(this, userData, this.environment)
-    const orders = request.orders.map((order) => ({...order, request: {...order.request, start: true, setupScript}}))
-    return this.create(CONTAINERS, {...request, orders}, flags)
+    const batches = requested.batches.map((batch) => ({
+      ...batch,
+      request: {...batch.request, start: true, setupScript},
+    }))
+    return this.completeRequests(CONTAINERS, {...requested, batches}, flags)
   }
 }

@@ -1,9 +1,15 @@
 import {Args} from '@oclif/core'
-import {GuestCreateCommand, type GuestCreateOutput} from '../../../cli/create/create-command.js'
+import {GuestCreateCommand, type GuestCreateOutput, type NewOrExistingPlan} from '../../../cli/create/create-command.js'
 import {readVmCreate} from '../../../cli/create/vm.js'
 import {vmFlags} from '../../../cli/create/vm-options.js'
 import type {TemplateBuildOutput} from '../../../cli/template/on-demand.js'
+import type {GuestArgs} from '../../../cli/create/guest-options.js'
+import type {GuestBatches} from '../../../cli/create/read.js'
+import type {FlagValues} from '../../../cli/list-command.js'
+import type {VmCreateRequest} from '../../../services/create/request.js'
 import {VMS} from '../../../services/create/vm.js'
+
+type VmFlags = FlagValues<typeof vmFlags>
 
 export default class VmCreate extends GuestCreateCommand {
   static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
@@ -71,20 +77,47 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   async run(): Promise<GuestCreateOutput | TemplateBuildOutput> {
     const {args, flags} = await this.parse(VmCreate)
-    const request = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
-    for (const {images = [], source} of request.orders.map((order) => order.request)) {
-      const isUploaded = images.some(({content, kind}) => content === 'import' && kind !== 'name')
-      if (source.kind !== 'image' || (source.image.kind !== 'url' && !isUploaded)) continue
-      const {offerContent} = await import('../../../cli/storage/offer-content.js')
-      await offerContent(this, 'import', flags, source.imageStorage)
-    }
+    const requested = await this.readRequests(args, flags)
 
+    const planned = await this.planVms(requested, flags)
+    if ('templatePreview' in planned) return planned.templatePreview
+
+    return this.apply(planned.plans, requested, flags)
+  }
+
+  private async readRequests(args: GuestArgs, flags: VmFlags): Promise<GuestBatches<VmCreateRequest>> {
+    const requested = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
+    for (const {request} of requested.batches) await this.offerImportStorage(request, flags)
+
+    return this.completeRequests(VMS, requested, flags)
+  }
+
+  /** A cloud image that is downloaded or uploaded needs a storage with the content type `import`. */
+  private async offerImportStorage({images = [], source}: VmCreateRequest, flags: VmFlags): Promise<void> {
+    if (source.kind !== 'image') return
+
+    const isUploaded = images.some(({content, kind}) => content === 'import' && kind !== 'name')
+    if (source.image.kind !== 'url' && !isUploaded) return
+
+    const {offerContent} = await import('../../../cli/storage/offer-content.js')
+    await offerContent(this, 'import', flags, source.imageStorage)
+  }
+
+  /** Plans the VMs, and builds each template that turns out to be missing. A dry run ends with the first such build. */
+  private async planVms(
+    requested: GuestBatches<VmCreateRequest>,
+    flags: VmFlags,
+  ): Promise<{plans: NewOrExistingPlan[]} | {templatePreview: TemplateBuildOutput}> {
     const built = new Set<string>()
-    return this.create(VMS, request, flags, {
-      provideSource: async (notFound, batches) => {
-        const {buildMissingTemplate} = await import('../../../cli/template/on-demand.js')
-        return buildMissingTemplate(this, {batches, built, environment: this.environment, notFound}, flags)
-      },
-    })
+    while (true) {
+      const {newBatches, plans} = await this.plan(VMS, requested, flags)
+      if (plans.isOk()) return {plans: plans.value}
+      if (plans.error.kind !== 'not-found') this.fail(plans.error)
+
+      const {buildMissingTemplate} = await import('../../../cli/template/on-demand.js')
+      const failedCreation = {batches: newBatches, built, environment: this.environment, notFound: plans.error}
+      const templatePreview = await buildMissingTemplate(this, failedCreation, flags)
+      if (templatePreview !== undefined) return {templatePreview}
+    }
   }
 }

@@ -1,4 +1,4 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, safeTry, type Result} from 'neverthrow'
 import {bootDisk, storageOf} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
@@ -20,10 +20,6 @@ export interface CloneChanges {
   readonly cloudInit: CloudInitSpec
   readonly password?: Secret
   readonly hasUserData?: boolean
-}
-
-function wantsCloudInit(spec: CloudInitSpec, password: Secret | undefined): boolean {
-  return Object.keys(spec).length > 0 || password !== undefined
 }
 
 /** Fails with `usage` for options that a clone cannot change, because it inherits them from its template. */
@@ -60,33 +56,45 @@ export function cloneOptions(
 
   const boot = bootDisk(config)
   const storage = creation.storage ?? storageOf(String(config[boot ?? ''] ?? '').split(',')[0] ?? '') ?? ''
-  const disks = placeDisks(hardware.disks, keys, (boot ?? 'scsi0').replace(/\d+$/, ''), storage)
-  if (disks.isErr()) return err(disks.error)
-  add(Object.fromEntries(disks.value))
+  const bus = (boot ?? 'scsi0').replace(/\d+$/, '')
   const bridge = creation.bridge ?? netOptions('qemu', String(config['net0'] ?? '')).get('bridge') ?? DEFAULT_BRIDGE
-  const nets = changedNics(changes, config).andThen((nics) => placeNets(nics, keys, {bridge, model: 'virtio'}))
-  if (nets.isErr()) return err(nets.error)
-  add(Object.fromEntries(nets.value))
-  if (hardware.tpm === true && !keys.has('tpmstate0')) add({tpmstate0: `${storage}:1,version=v2.0`})
 
-  const values = cloudInitValues(cloudInit, config)
-  if (values.isErr()) return err(values.error)
-  const needsDrive = changes.hasUserData === true || wantsCloudInit(cloudInit, password)
-  if (needsDrive && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))) {
-    const slot = cloudInitSlot({...config, ...hardware.options, ...devices})
-    if (slot.isErr()) return err(slot.error)
-    add({[slot.value]: `${storage}:cloudinit`})
-  }
+  return safeTry(function* () {
+    const disks = yield* placeDisks(hardware.disks, keys, bus, storage)
+    add(Object.fromEntries(disks))
 
-  const order = hardware.boot === undefined ? ok(undefined) : bootOrder(hardware.boot, keys, {disk: boot, net: 'net0'})
-  return order.map((text) => ({
-    ...plainOptions(hardware.options, creation),
-    ...(hardware.serial === true && {serial0: 'socket'}),
-    ...devices,
-    ...(text !== undefined && {boot: text}),
-    ...values.value,
-    ...(password !== undefined && {cipassword: password}),
-  }))
+    const requestedNics = yield* changedNics(changes, config)
+    const nics = yield* placeNets(requestedNics, keys, {bridge, model: 'virtio'})
+    add(Object.fromEntries(nics))
+
+    if (hardware.tpm && !keys.has('tpmstate0')) add({tpmstate0: `${storage}:1,version=v2.0`})
+
+    const cloudInitOptions = yield* cloudInitValues(cloudInit, config)
+    if (needsCloudInitDrive(changes, config)) {
+      const slot = yield* cloudInitSlot({...config, ...hardware.options, ...devices})
+      add({[slot]: `${storage}:cloudinit`})
+    }
+
+    const order =
+      hardware.boot === undefined ? undefined : yield* bootOrder(hardware.boot, keys, {disk: boot, net: 'net0'})
+    return ok({
+      ...plainOptions(hardware.options, creation),
+      ...(hardware.serial === true && {serial0: 'socket'}),
+      ...devices,
+      ...(order !== undefined && {boot: order}),
+      ...cloudInitOptions,
+      ...(password !== undefined && {cipassword: password}),
+    })
+  })
+}
+
+/** True if the clone uses cloud-init, and has no drive for it yet. */
+function needsCloudInitDrive(
+  {cloudInit, hardware, hasUserData, password}: CloneChanges,
+  config: Readonly<Record<string, unknown>>,
+): boolean {
+  const usesCloudInit = hasUserData || Object.keys(cloudInit).length > 0 || password !== undefined
+  return usesCloudInit && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))
 }
 
 /** The NICs to change or add, with the settings that they inherit. */

@@ -1,4 +1,5 @@
 import type {ClusterResources} from '../cluster/resources.js'
+import {defined} from '../defined.js'
 import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest, GuestType} from '../guest.js'
 import {PLACEMENT_POLICY} from './reach.js'
@@ -149,22 +150,19 @@ export function rankNodes<Extra extends object>(
   resources: ClusterResources,
   judge: (node: string) => Extra | string,
 ): Placement<Extra & NodeCandidate> {
-  const {name, refused, starts = false, tags = [], vmidsOn} = requirements
+  const {hasSiblings, memoryBytes, name, refused, starts = false, tags = [], vmidsOn} = requirements
   const memoryCeiling = requirements.memoryCeiling ?? (starts ? 1 : Number.POSITIVE_INFINITY)
-  const board = new ClusterCapacity({...resources, rules: NO_HA_RULES}, {...PLACEMENT_POLICY, memoryCeiling})
-  const newcomer: PlacementGuest = {
-    ...NEW_GUEST,
-    tags,
-    ...(name !== undefined && {name}),
-    ...(requirements.memoryBytes !== undefined && {memoryBytes: requirements.memoryBytes}),
-  }
-  const unit = board.unit([newcomer])
-  const likes = similarGuestsOf(newcomer, resources.guests)
+  const capacity = new ClusterCapacity({...resources, rules: NO_HA_RULES}, {...PLACEMENT_POLICY, memoryCeiling})
+
+  const newcomer: PlacementGuest = {...NEW_GUEST, tags, ...defined({name, memoryBytes})}
+  const unit = capacity.unit([newcomer])
+  const similar = similarGuestsOf(newcomer, resources.guests)
   const used = new Set(resources.guests.map(({vmid}) => vmid))
+
   const candidates: (Extra & NodeCandidate)[] = []
   const rejected: Rejection[] = []
-  for (const [number, node] of board.nodes.entries()) {
-    const verdict = unit.out[number] ?? refused.get(node) ?? spreadObstacle(node, requirements, likes) ?? judge(node)
+  for (const [number, node] of capacity.nodes.entries()) {
+    const verdict = unit.out[number] ?? refused.get(node) ?? spreadObstacle(node, requirements, similar) ?? judge(node)
     if (typeof verdict === 'string') {
       rejected.push({node, reason: verdict})
       continue
@@ -176,29 +174,40 @@ export function rankNodes<Extra extends object>(
       continue
     }
 
-    const total = board.memoryOf(number)
+    const total = capacity.memoryOf(number)
     // A node without usage values comes last.
-    const blind = board.ceiling(number) === undefined
-    const lack = blind ? undefined : board.obstacle(unit, number)
+    const isUsageUnknown = capacity.ceiling(number) === undefined
+    const lack = isUsageUnknown ? undefined : capacity.obstacle(unit, number)
     if (lack !== undefined) {
-      rejected.push({node, reason: lack, ...(board.lacksMemory(unit, number) && {lacks: 'memory'})})
+      rejected.push({node, reason: lack, ...(capacity.lacksMemory(unit, number) && {lacks: 'memory'})})
       continue
     }
 
     candidates.push({
       node,
       ...verdict,
-      ...(!blind && total !== undefined && {freeMemoryAfterBytes: total - board.load(number) - unit.memoryBytes}),
+      ...(!isUsageUnknown &&
+        total !== undefined && {freeMemoryAfterBytes: total - capacity.load(number) - unit.memoryBytes}),
       guestCount: resources.guests.filter((guest) => guest.node === node && !guest.template).length,
-      ...board.score(unit, number),
+      ...capacity.score(unit, number),
     })
   }
 
   const ranked = bestFirst(candidates)
-  if (requirements.hasSiblings !== true || likes?.group !== nameGroup(name)) return {candidates: ranked, rejected}
+  return {candidates: hasSiblings ? fewestSiblingsFirst(ranked, name, similar) : ranked, rejected}
+}
+
+/** Prefers the nodes with the fewest guests of the same numbered name, as long as they have the memory. */
+function fewestSiblingsFirst<C extends NodeCandidate>(
+  ranked: readonly C[],
+  name: string | undefined,
+  similar: SimilarGuests,
+): readonly C[] {
+  if (similar?.group !== nameGroup(name)) return ranked
+
   const isFull = ({freeMemoryAfterBytes = 0}: NodeCandidate) => Number(freeMemoryAfterBytes < 0)
-  const siblings = ({node}: NodeCandidate) => likes?.guests.filter((guest) => guest.node === node).length ?? 0
-  return {candidates: ranked.toSorted((a, b) => isFull(a) - isFull(b) || siblings(a) - siblings(b)), rejected}
+  const siblings = ({node}: NodeCandidate) => similar?.guests.filter((guest) => guest.node === node).length ?? 0
+  return ranked.toSorted((a, b) => isFull(a) - isFull(b) || siblings(a) - siblings(b))
 }
 
 /** A running guest without requirements, the basis of every new guest. */
@@ -215,18 +224,18 @@ const NEW_GUEST = {
 type SimilarGuests = ReturnType<typeof similarGuestsOf<Guest>>
 
 /** Why a guest cannot run on a node because a similar one is already there. */
-function spreadObstacle(node: string, {name, spread}: NodeRequirements, likes: SimilarGuests): string | undefined {
-  if (spread !== true || likes === undefined || likes.group !== nameGroup(name)) return undefined
-  const rival = likes.guests.find((guest) => guest.node === node)
+function spreadObstacle(node: string, {name, spread}: NodeRequirements, similar: SimilarGuests): string | undefined {
+  if (spread !== true || similar === undefined || similar.group !== nameGroup(name)) return undefined
+  const rival = similar.guests.find((guest) => guest.node === node)
   return rival === undefined ? undefined : `${rival.name} is already there`
 }
 
 /** Sorts by score, then free memory, then number of guests. Equal candidates keep their order. */
 export function bestFirst<C extends NodeCandidate>(candidates: readonly C[]): C[] {
-  const blind = ({freeMemoryAfterBytes}: C): number => Number(freeMemoryAfterBytes === undefined)
+  const isUsageUnknown = ({freeMemoryAfterBytes}: C): number => Number(freeMemoryAfterBytes === undefined)
   return [...candidates].sort(
     (a, b) =>
-      blind(a) - blind(b) ||
+      isUsageUnknown(a) - isUsageUnknown(b) ||
       (b.score ?? 0) - (a.score ?? 0) ||
       memoryRank(b) - memoryRank(a) ||
       a.guestCount - b.guestCount,

@@ -1,5 +1,6 @@
 import {customFiles} from '../../domain/create/access-defaults.js'
 import {hasCloudInitDrive} from '../../domain/create/vm-clone.js'
+import type {GuestType} from '../../domain/guest.js'
 import {cardsOf, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
@@ -36,24 +37,43 @@ export async function accessTo(
 ): Promise<GuestAccess> {
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr<Config>({})
   const cards = cardsOf(guest.type, config)
-  const isRunning = guest.status === 'running'
+
   const canReport = cards.length > 0 && (guest.type === 'lxc' || hasAgent(config))
   // Asking an agent that has not started yet would only delay the command.
-  const ranCloudInit = guest.steps?.some(({step}) => step === 'cloud-init') === true
-  const hasBooted = isRunning && (!guest.changed || ranCloudInit || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind)))
-  const reported = canReport && hasBooted ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
-  const usesCloudInit = hasCloudInitDrive(config)
-  const appliesConfig = guest.type === 'lxc' || (usesCloudInit && !customFiles(config).has('network'))
-  const interfaces = appliesConfig ? [...reported, ...configuredInterfaces(cards)] : reported
-  const address = reachableAddress(chooseAddresses(interfaces, cards, 'interfaces'))?.address
-  if (!isRunning) return {address, next: guest.status === 'stopped' ? 'start' : undefined}
+  const shouldAsk = canReport && hasBooted(guest, waitFor)
+  const reported = shouldAsk ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
+  const configured = usesConfiguredAddresses(guest.type, config) ? configuredInterfaces(cards) : []
+  const address = reachableAddress(chooseAddresses([...reported, ...configured], cards, 'interfaces'))?.address
 
-  // The container templates of most other distributions have no SSH server.
-  const hasSshServer = config['ostype'] === 'debian' || config['ostype'] === 'ubuntu'
-  const acceptsSsh =
-    guest.type === 'lxc' ? hasRootKey && hasSshServer : usesCloudInit && config['sshkeys'] !== undefined
-  if (acceptsSsh && (canReport || address !== undefined)) return {address, next: 'ssh'}
-  if (acceptsSsh && cards.length > 0 && config['cipassword'] === undefined) return {needsAgent: true}
+  if (guest.status !== 'running') return {address, next: guest.status === 'stopped' ? 'start' : undefined}
+
+  if (acceptsSsh(guest.type, config, hasRootKey)) {
+    if (canReport || address !== undefined) return {address, next: 'ssh'}
+    if (cards.length > 0 && config['cipassword'] === undefined) return {needsAgent: true}
+  }
+
   const hasConsole = guest.type === 'lxc' || config['serial0'] === 'socket'
   return {address, next: hasConsole ? 'console' : undefined}
+}
+
+/** True if the guest was already running, or if the command has waited for something that follows the boot. */
+function hasBooted(
+  {changed, status, steps = []}: CreatedGuest | ExistingGuest,
+  waitFor: readonly WaitCondition[],
+): boolean {
+  if (status !== 'running') return false
+
+  const ranCloudInit = steps.some(({step}) => step === 'cloud-init')
+  return !changed || ranCloudInit || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind))
+}
+
+function usesConfiguredAddresses(type: GuestType, config: Config): boolean {
+  return type === 'lxc' || (hasCloudInitDrive(config) && !customFiles(config).has('network'))
+}
+
+function acceptsSsh(type: GuestType, config: Config, hasRootKey: boolean): boolean {
+  if (type === 'qemu') return hasCloudInitDrive(config) && config['sshkeys'] !== undefined
+
+  // The container templates of most other distributions have no SSH server.
+  return hasRootKey && (config['ostype'] === 'debian' || config['ostype'] === 'ubuntu')
 }

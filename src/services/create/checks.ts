@@ -1,4 +1,6 @@
 import {err, ok, okAsync, Result, ResultAsync, safeTry} from 'neverthrow'
+import {checkScriptRoute} from './setup-script.js'
+import {compact} from '../../domain/compact.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {creationOn, type CreationDefaults} from '../../domain/create/defaults.js'
 import {numberedNames} from '../../domain/create/names.js'
@@ -39,22 +41,29 @@ export function checkRequests<R extends GuestCreateRequest>(
 ): ResultAsync<{batches: NamedBatch<R>[]; resources: ClusterResources}, Failure> {
   return safeTry(async function* () {
     // The guests of a batch share all options, so those with static addresses each need their own.
-    const split = yield* Result.combine(
-      requested.map((batch) => (kind.addresses(batch.request).length > 0 ? singleGuests(kind, batch) : ok([batch]))),
-    ).map((lists) => lists.flat())
+    const split: GuestBatch<R>[] = []
+    for (const batch of requested) {
+      if (kind.addresses(batch.request).length === 0) split.push(batch)
+      else split.push(...(yield* singleGuests(kind, batch)))
+    }
+
     const batches = yield* Result.combine(
       split.map((batch) => checkBatch(kind, batch).mapErr((failed) => withGuestName(failed, batch, split))),
     )
     yield* checkTogether(batches)
-    yield* ResultAsync.combine(batches.flatMap(({request}) => kind.checkRelease?.(pve, request) ?? []))
-    const storages = batches.flatMap(({request}) => {
-      const {defaults, machineClass, nodeDefaults} = request.layers
-      const layers = [request.layers.requested, machineClass, defaults, ...Object.values(nodeDefaults)]
-      return [...kind.storages(request), ...layers.flatMap((layer) => layer?.storage ?? [])]
-    })
+    yield* ResultAsync.combine(batches.map(({request}) => kind.checkRelease?.(pve, request) ?? okAsync()))
+
+    const storages = batches.flatMap(({request}) => possibleStorages(kind, request))
     const resources = yield* pve.repository(Inventory).current({storages})
     return ok({batches, resources})
   })
+}
+
+/** The storages that a request names, or may get from its defaults. */
+function possibleStorages<R extends GuestCreateRequest>(kind: GuestKind<R>, request: R): string[] {
+  const {defaults, machineClass, nodeDefaults, requested} = request.layers
+  const layers = [requested, machineClass, defaults, ...Object.values(nodeDefaults)]
+  return [...kind.storages(request), ...compact(layers.map((layer) => layer?.storage))]
 }
 
 function checkBatch<R extends GuestCreateRequest>(
@@ -89,7 +98,7 @@ export function checkAvailable<R extends GuestCreateRequest>(
 ): ResultAsync<unknown, Failure> {
   const possibleNodes = resources.nodes.filter(({node}) => request.node === undefined || node === request.node)
   const defaults = possibleNodes.map(({node}) => creationOn(node, request.layers))
-  const pools = new Set(defaults.flatMap(({pool}) => pool ?? []))
+  const pools = new Set(compact(defaults.map(({pool}) => pool)))
   return pve
     .service(TakenCheck)
     .check(request, names, addresses, resources)
@@ -154,8 +163,24 @@ export function checkParameters(
   )
 }
 
+/** Refuses user data that cannot reach its guest: a VM needs a seed image, and a container needs SSH to its node. */
+export function checkUserData(
+  pve: Pve,
+  guests: readonly NumberedGuest[],
+  resources: ClusterResources,
+): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    for (const guest of guests) yield* checkSeed(pve, guest, resources)
+
+    const scriptsByNode = new Map(guests.map(({node, request}) => [node, request.setupScript]))
+    for (const [node, script] of scriptsByNode) yield* checkScriptRoute(script, node)
+
+    return ok()
+  })
+}
+
 /** Refuses a VM that cannot boot from its seed image. Fails like `checkFirstBoot`. */
-export function checkSeed(pve: Pve, guest: NumberedGuest, resources: ClusterResources): ResultAsync<void, Failure> {
+function checkSeed(pve: Pve, guest: NumberedGuest, resources: ClusterResources): ResultAsync<void, Failure> {
   const {creation, firstVmid, node, parameters, request} = guest
   return safeTry(async function* () {
     if (request.firstBoot === undefined) return ok()

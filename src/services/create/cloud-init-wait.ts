@@ -76,22 +76,7 @@ export async function waitForCloudInit(
     return hasEnded || silentMs > maxSilentMs ? ok('unknown') : undefined
   }
 
-  const poll = async (): Promise<Result<CloudInitEnd, Failure> | undefined> => {
-    options.onStep?.({text: `waiting for ${awaitsAgent ? 'the guest agent' : 'cloud-init'} in ${guestLabel(vm)}`})
-    const answer = installsAgent ? await askAgent(pve, vm, options) : ok('restricted' as const)
-    if (answer.isErr()) return err(answer.error)
-    if (Array.isArray(answer.value)) return ok(answer.value.map(redact))
-    if (answer.value !== 'silent') awaitsAgent = false
-    if (answer.value === 'running') return undefined
-
-    if (screen?.text.endsWith(AGENT_INSTALL_FAILED) === true)
-      return fail('check-failed', 'the VM could not install qemu-guest-agent', {hint: NETWORK_HINT})
-    const status = await pve.repository(GuestRepository).status(vm)
-    if (status.isErr() && status.error.kind === 'not-found') return err(status.error)
-    if (status.unwrapOr('') === 'stopped') return fail('check-failed', 'the VM stopped before cloud-init had finished')
-    const tail = openConsole()
-    if (answer.value === 'restricted') return endOnConsole(tail)
-
+  const endWithSilentAgent = (tail: ConsoleTail): Result<CloudInitEnd, Failure> | undefined => {
     const errors = errorsOnConsole(tail.text) ?? []
     // A failed build is deleted with its log, so it gets the console's lines and the likely cause.
     if (errors.length > 0 && awaitsAgent && isTemplate)
@@ -108,6 +93,23 @@ export async function waitForCloudInit(
     return fail('timeout', `the guest agent did not answer within ${waited}`, {
       hint: `${NETWORK_HINT}. On a slow machine, use a longer --timeout`,
     })
+  }
+
+  const poll = async (): Promise<Result<CloudInitEnd, Failure> | undefined> => {
+    options.onStep?.({text: `waiting for ${awaitsAgent ? 'the guest agent' : 'cloud-init'} in ${guestLabel(vm)}`})
+    const answer = installsAgent ? await askAgent(pve, vm, options) : ok('restricted' as const)
+    if (answer.isErr()) return err(answer.error)
+    if (Array.isArray(answer.value)) return ok(answer.value.map(redact))
+    if (answer.value !== 'silent') awaitsAgent = false
+    if (answer.value === 'running') return undefined
+
+    if (screen?.text.endsWith(AGENT_INSTALL_FAILED) === true)
+      return fail('check-failed', 'the VM could not install qemu-guest-agent', {hint: NETWORK_HINT})
+    const status = await pve.repository(GuestRepository).status(vm)
+    if (status.isErr() && status.error.kind === 'not-found') return err(status.error)
+    if (status.unwrapOr('') === 'stopped') return fail('check-failed', 'the VM stopped before cloud-init had finished')
+    const tail = openConsole()
+    return answer.value === 'restricted' ? endOnConsole(tail) : endWithSilentAgent(tail)
   }
 
   const ended = await until(poll, pollingOptions(options, clock, pollDelay, 'cloud-init'))

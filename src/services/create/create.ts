@@ -19,7 +19,7 @@ import {
   checkNoWait,
   checkParameters,
   checkRequests,
-  checkSeed,
+  checkUserData,
   withGuestName,
   type NamedBatch,
 } from './checks.js'
@@ -31,15 +31,23 @@ import {NameClaim} from './name-claim.js'
 import {nativeCommands} from './native.js'
 import {createdReport, laterSteps, previewOf, type CreatedGuest, type GuestPreview} from './report.js'
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
-import {cloneTask, createTask, NewGuestService, type RunningCreation} from './submit.js'
+import {cloneTask, createTask, NewGuestService, type CreationTask, type RunningCreation} from './submit.js'
 import {planRootOptions} from './root-options.js'
-import {checkScriptRoute} from './setup-script.js'
 import {importTargets} from '../../domain/device/disks.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import {homelab, inSequence, prose, sentences} from '../../domain/text/advice.js'
 import type {TaskWrites} from '../storage/pool-guard.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
+
+/** The cluster, and the other guests of the same command. */
+interface PlacementContext {
+  readonly resources: ClusterResources
+  /** Those that already exist. */
+  readonly siblings: readonly GuestOnNode[]
+  /** Those of the previous batches. */
+  readonly earlier: readonly PlacedGuest[]
+}
 
 /** A guest whose creation task has started. */
 interface PendingGuest {
@@ -56,8 +64,8 @@ interface MadeGuest extends PendingGuest {
 }
 
 /**
- * The steps of `vm create` and `lxc create`. Returns one plan per guest, after sending only GET requests. The steps that
- * change the cluster run when a plan is applied.
+ * Plans `vm create` and `lxc create`. Returns one plan per guest, after sending only GET requests. Applying a plan runs
+ * `createGuest`.
  *
  * If one guest cannot be created, all are refused: with `usage`, `not-found`, `already-exists` or `no-capacity`.
  * @param kind what differs between VMs, containers and imports
@@ -71,46 +79,67 @@ export function planGuests<R extends GuestCreateRequest>(
 ): ResultAsync<GuestCreatePlan[], Failure> {
   return safeTry(async function* () {
     const {batches, resources} = yield* checkRequests(pve, kind, requested)
+
     const placed: PlacedGuest[] = []
     for (const batch of batches) {
-      const guests = yield* checkAvailable(pve, kind, batch, resources)
-        .andThen(() => findSource(pve, kind, batch.request, resources))
-        .andThen((source) => chooseNodes(source, batch, placed, withFinalNodes(resources, siblings)))
-        .andThen((chosen) => checkParameters(pve, chosen, resources))
+      const guests = yield* placeBatch(pve, kind, batch, {resources, siblings, earlier: placed})
         .mapErr((failed) => withClassHint(failed, batch.request.boundBy))
         .mapErr((failed) => withGuestName(failed, batch, batches))
       placed.push(...guests)
     }
 
+    const numbered = yield* allocateVmids(pve, placed, resources)
+
     const guests: NumberedGuest[] = []
-    for (const guest of yield* allocateVmids(pve, placed, resources)) guests.push(yield* planRootOptions(pve, guest))
-    for (const guest of guests) yield* checkSeed(pve, guest, resources)
-    const scriptsByNode = new Map(guests.map(({node, request}) => [node, request.setupScript]))
-    for (const [node, script] of scriptsByNode) yield* checkScriptRoute(script, node)
+    for (const guest of numbered) guests.push(yield* planRootOptions(pve, guest))
 
-    const apply = (guest: NumberedGuest, options: ApplyOptions) =>
-      safeTry(async function* () {
-        yield* checkNoWait(guest, options)
-        const pending = yield* cloneOrCreate(pve, guest, options)
-        const {vmid, upid} = pending.running
-        if (options.detach === true) return ok(createdReport(pending.guest, {vmid, upid}))
-        const made = yield* waitForTask(pve, pending, options)
-        yield* claimName(pve, made, options)
-        const setup = yield* migrateAndConfigure(pve, made, options)
-        return start(pve, made, setup)
-      })
+    yield* checkUserData(pve, guests, resources)
 
-    return ok(
-      guests.map((guest) => ({
-        guest,
-        ...makePlan({
-          preview: previewOf(guest),
-          warnings: guest.warnings,
-          commands: nativeCommands(guest),
-          apply: (options) => apply(guest, options),
-        }),
-      })),
-    )
+    return ok(guests.map((guest) => makeGuestPlan(pve, guest)))
+  })
+}
+
+/** The steps that change the cluster, for one planned guest. */
+function createGuest(pve: Pve, guest: NumberedGuest, options: ApplyOptions): ResultAsync<CreatedGuest, Failure> {
+  return safeTry(async function* () {
+    yield* checkNoWait(guest, options)
+
+    const pending = yield* cloneOrCreate(pve, guest, options)
+    const {vmid, upid} = pending.running
+    if (options.detach) return ok(createdReport(pending.guest, {vmid, upid}))
+
+    const made = yield* waitForTask(pve, pending, options)
+    yield* claimName(pve, made, options)
+
+    const setup = yield* migrateAndConfigure(pve, made, options)
+    return start(pve, made, setup)
+  })
+}
+
+function makeGuestPlan(pve: Pve, guest: NumberedGuest): GuestCreatePlan {
+  const plan = makePlan({
+    preview: previewOf(guest),
+    warnings: guest.warnings,
+    commands: nativeCommands(guest),
+    apply: (options) => createGuest(pve, guest, options),
+  })
+  return {guest, ...plan}
+}
+
+/** Finds the source of a batch, and chooses a node for each of its guests. */
+function placeBatch<R extends GuestCreateRequest>(
+  pve: Pve,
+  kind: GuestKind<R>,
+  batch: NamedBatch<R>,
+  {earlier, resources, siblings}: PlacementContext,
+): ResultAsync<PlacedGuest[], Failure> {
+  return safeTry(async function* () {
+    yield* checkAvailable(pve, kind, batch, resources)
+
+    const source = yield* findSource(pve, kind, batch.request, resources)
+    const guests = yield* chooseNodes(source, batch, earlier, withFinalNodes(resources, siblings))
+
+    return checkParameters(pve, guests, resources)
   })
 }
 
@@ -138,6 +167,7 @@ export function chooseNodes(
     const guests: PlacedGuest[] = []
     const withEarlier = earlier.reduce(withGuest, resources)
     const fileWarnings = request.firstBoot === undefined ? [] : userDataWarnings(request.firstBoot)
+
     let expected = withEarlier
     for (const [index, name] of names.entries()) {
       const vmid = request.vmid === undefined ? undefined : request.vmid + index
@@ -145,6 +175,7 @@ export function chooseNodes(
       const guest = yield* source
         .chooseNode(defined({name, vmid}), expected)
         .mapErr((failed) => ({...failed, message: partly + failed.message}))
+
       const namesakes = request.becomesTemplate === true ? [] : nameWarnings(name, withEarlier.guests)
       guests.push({...guest, warnings: [...namesakes, ...guest.warnings, ...fileWarnings]})
       expected = withGuest(expected, guest)
@@ -191,28 +222,37 @@ export function cloneOrCreate(
   guest: NumberedGuest,
   options: ApplyOptions,
 ): ResultAsync<PendingGuest, Failure> {
-  const {creation, firstVmid, name, nextNode, node, request, type, vmid} = guest
-  const {handover} = request
-  // With `--no-wait`, no step follows that could remove the marker.
-  const isMarked = handover !== undefined || (needsMarker(guest) && options.detach !== true)
-  const firstBoot = (request.firstBoot ?? request.setupScript) && ('pending' as const)
-  const unfinished = isMarked && guest.marker !== undefined ? {...guest.marker, firstBoot} : undefined
-  const common = {name, firstVmid, handover, unfinished, ...defined({vmid}), ...vmidsFor(request)}
-  const task =
-    creation.kind === 'clone'
-      ? cloneTask(pve, {...common, ...creation}, node)
-      : createTask(pve, {...common, type, parameters: creation.parameters, writes: writesOf(guest)}, node)
+  const {firstVmid, nextNode} = guest
+  const task = prepareTask(pve, guest, options)
+
   const pending = removingOnFailure(pve, guest, options, async () => {
     const downloads = (await guest.fetchSource?.(options)) ?? ok([])
     if (downloads.isErr()) return err(withRepeatHint(downloads.error))
     const started = await pve.service(NewGuestService).start(task, options)
     return started.map((running) => ({guest, running, downloads: downloads.value}))
   })
+
   return pending.orElse((failed) =>
     nextNode !== undefined && usesLocalStorage(failed)
       ? nextNode().andThen((next) => cloneOrCreate(pve, {...next, firstVmid, warnings: guest.warnings}, options))
       : errAsync(failed),
   )
+}
+
+/** Describes the task that clones or creates the guest. If steps follow, it marks the guest as unfinished. */
+function prepareTask(pve: Pve, guest: NumberedGuest, options: ApplyOptions): CreationTask {
+  const {creation, firstVmid, name, node, request, type, vmid} = guest
+  const {handover} = request
+
+  // With `--no-wait`, no step follows that could remove the marker.
+  const isMarked = handover !== undefined || (needsMarker(guest) && options.detach !== true)
+  const firstBoot = (request.firstBoot ?? request.setupScript) && ('pending' as const)
+  const unfinished = isMarked && guest.marker !== undefined ? {...guest.marker, firstBoot} : undefined
+
+  const common = {name, firstVmid, handover, unfinished, ...defined({vmid}), ...vmidsFor(request)}
+  return creation.kind === 'clone'
+    ? cloneTask(pve, {...common, ...creation}, node)
+    : createTask(pve, {...common, type, parameters: creation.parameters, writes: writesOf(guest)}, node)
 }
 
 /** Only templates of containers and imported disks bring data into a guest that is no clone. */
@@ -332,6 +372,7 @@ function removingOnFailure<T>(
   const leave = options.onCritical?.(
     prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
   )
+
   const remove = async (cause: Failure): Promise<Failure> => {
     const vmid = cause.details?.['vmid']
     // Without a running task and a VMID, nothing was created yet.
@@ -339,6 +380,7 @@ function removingOnFailure<T>(
     if (cause.upid === undefined || typeof vmid !== 'number' || !isLeft) return cause
     return pve.service(GuestFinishService).undo(freshGuest(guest, vmid), {at: creation.kind, done: [], cause}, options)
   }
+
   const done = async () => {
     const result = await new ResultAsync(step()).mapErr(remove)
     leave?.()

@@ -76,6 +76,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
   // class, which do not apply to every source.
   const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
   const settings = {options: {}, ...kind.settings?.(request), node, vmid, creation: {...ofClass, ...layers.requested}}
+
   const resume = (unfinished: UnfinishedGuest): Result<SetupSteps, Failure> => {
     const template = kind.templateOf?.(request, unfinished.resources)
     if (template !== undefined) return remainingCloneSteps(request, template, unfinished)
@@ -84,11 +85,13 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
       ? err(otherSource(guest, mark))
       : ok(kind.remainingSteps?.(request, unfinished) ?? {})
   }
+
   const acceptsTemplate = (template: Guest, resources: ClusterResources): boolean => {
     const source = kind.templateOf?.(request, resources)?.template
     const isSource = source !== undefined && findGuestsByName([template], source).length > 0
     return !start && !isSource && handover === undefined && template.vmid === (vmid ?? template.vmid)
   }
+
   const refuseRoot = (keys: readonly string[]) => untrustedSource(request, keys)
   return {
     acceptsTemplate,

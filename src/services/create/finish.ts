@@ -469,6 +469,7 @@ export class GuestFinishService extends Service {
       (isTaskStillRunning(cause) || hasFilledPool(cause)) && cause.upid !== undefined
         ? await this.tasks.planStop(cause.upid).andThen((plan) => plan.apply(waitOptions))
         : undefined
+
     // A migration that failed or was stopped may have moved the guest already.
     const located =
       at === 'migrate'

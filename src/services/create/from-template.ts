@@ -1,4 +1,4 @@
-import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {cloneDefaults, defaultsCommand, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
@@ -11,7 +11,7 @@ import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {bootDisk, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {CloneMigration} from '../../domain/guest-config/origin.js'
+import type {CloneMigration, Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {withDisksOn} from '../../domain/create/clone-route.js'
@@ -42,6 +42,7 @@ import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
 import {checkVolumesKept} from '../../domain/device/replacement.js'
+import type {CloneRequest} from './submit.js'
 import {TakenCheck} from './taken.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -82,17 +83,33 @@ export function findTemplateSource(
     configs.set(source.vmid, config)
     return config
   }
-  return clone
-    .check()
-    .andThen(() => checkStorage(request, clone.linked))
-    .andThen(() => findTemplate(resources.guests, clone.type, clone.template))
-    .andThrough((copies) => checkDiskSize(request, copies))
-    .asyncAndThen((copies) => okAsync(copies))
-    .orElse((failed) => pve.service(Visibility).explain<readonly Guest[]>(failed, resources.guests.length))
-    .map(async (copies) => {
-      const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, configOf}
-      return cloneSource(pve, {...clones, routes: await migrationRoutes(pve, clones, resources)})
-    })
+
+  return safeTry(async function* () {
+    const found = findCopies(request, clone, resources)
+    const copies = found.isOk()
+      ? found.value
+      : yield* pve.service(Visibility).explain<readonly Guest[]>(found.error, resources.guests.length)
+
+    const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, configOf}
+    const routes = await migrationRoutes(pve, clones, resources)
+    return ok(cloneSource(pve, {...clones, routes}))
+  })
+}
+
+/** Finds the template on all nodes that have it, and refuses options that its clones cannot have. */
+function findCopies(
+  request: GuestCreateRequest,
+  clone: TemplateClone,
+  {guests}: ClusterResources,
+): Result<readonly Guest[], Failure> {
+  return safeTry(function* () {
+    yield* clone.check()
+    yield* checkStorage(request, clone.linked)
+
+    const copies = yield* findTemplate(guests, clone.type, clone.template)
+    yield* checkDiskSize(request, copies)
+    return ok(copies)
+  })
 }
 
 /** The steps that finish an interrupted clone. Fails with `conflict` if it was made from another source. */
@@ -107,6 +124,7 @@ export function remainingCloneSteps(
   const migration =
     isWaiting && (requested === undefined || requested === mark.migration?.to) ? mark.migration : undefined
   const node = migration?.to ?? guest.node
+
   const options = optionsIn(clone, resources, replace)
   const configure = (config: Config) =>
     remainingOptions(clone.type, mark, config, (inherited) => options(node, inherited))
@@ -129,10 +147,13 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
           (_node, {candidate}) => needsOn(pve, clones, candidate, resources),
           nodesWithoutStorages(clones, resources),
         )
+
         const {source} = choice.candidate
         const config = yield* clones.configOf(source)
         if (clones.linked) yield* await checkLinkable(pve, source, config)
+
         const placed = yield* placedClone(pve, clones, guest, choice, resources)
+
         const {allowDuplicate, hasSiblings, start} = clones.request
         const copy = {type: clones.type, name: guest.name, config, overrides: placed.parameters}
         const isShared = hasSiblings === true || clones.isExact
@@ -177,6 +198,7 @@ async function needsOn(
   const {node, source} = candidate
   const config = (await clones.configOf(source)).unwrapOr<Config>({})
   const options = clones.options(node, config).unwrapOr({})
+
   const isHere = source.node === node
   // The source's own node already supports its configuration, so only the new options are checked there.
   const needs = guestNeeds(type, isHere ? options : {...config, ...options})
@@ -223,63 +245,45 @@ function placedClone(
   {candidate, placement, refused}: Choice,
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
-  const {description, linked, request, snapshot, type} = clones
-  const {format, node, source, storage} = candidate
+  const {linked, request, type} = clones
+  const {node, source, storage} = candidate
   return safeTry(async function* () {
     const config = yield* clones.configOf(source)
-    if (request.refuseRootOptions && type === 'lxc' && !isTrueWord(config['unprivileged']))
+    if (request.refuseRootOptions && type === 'lxc' && !isTrueWord(config['unprivileged'])) {
       return err(privilegedRefusal(guestLabel(source)))
+    }
+
     const migration = migrationOf(candidate)
+    const inherited = storage === undefined ? config : withDisksOn(storage, source, config)
     // Additional disks follow the boot disk, whose storage may have another name on the final node.
-    const arrived = migration === undefined || storage === undefined ? config : withDisksOn(storage, source, config)
-    const parameters = yield* clones.options(node, arrived)
-    const target = node === source.node || migration !== undefined ? undefined : node
-    const {pool} = creationOn(undefined, request.layers)
-    const options = defined({
-      name: guest.name,
-      full: !linked,
-      snapname: snapshot,
-      target,
-      storage: candidate.migration?.cloneStorage ?? storage,
-      format,
-      pool,
-      description,
-    })
-    const marker = {...unfinishedClone(source, config), migration}
-    const hasOptions = Object.keys(parameters).length > 0
-    const configure = (current: Config) =>
-      remainingOptions(type, marker, current, (inherited) => clones.options(node, inherited))
-    const diskBytes = growthOf(clones, candidate)
+    const parameters = yield* clones.options(node, migration === undefined ? config : inherited)
     const access = plannedDefaults(request, guest, cloneDefaults(request.defaultKey, config, parameters))
-    const hasDefaults = access.flags.length > 0
-    // The warnings are already part of the plan.
-    const defaults = () => ({...access, warnings: []})
     const allOptions = {...parameters, ...access.options}
+
+    const creation = buildCloneRequest(clones, guest, candidate, config)
+    const marker = {...unfinishedClone(source, config), migration}
+    const setup = planSetup(clones, candidate, marker, parameters, access)
     // A login that may only clone could never remove the marker, so the defaults alone must not add one.
-    const hasOnlyDefaults = hasDefaults && !hasOptions && diskBytes === undefined && !request.start
-    const isMarkable = !hasOnlyDefaults || migration !== undefined || (await mayChangeNotes(pve))
+    const isMarkable = request.start || !hasOnlyDefaults(setup) || (await mayChangeNotes(pve))
+
     const nextNode = () => {
       const reason = `the disks of ${guestLabel(source)} are on storage local to ${source.node}`
       return bestCandidate(clones, guest, resources, new Map(refused).set(node, reason)).asyncAndThen((next) =>
         placedClone(pve, clones, guest, next, resources),
       )
     }
+
     const native = (vmid: number) => {
-      const {newid: _, ...flags} = cloneParameters(type, {...options, newid: vmid})
+      const {newid: _, ...flags} = cloneParameters(type, {...creation.options, newid: vmid})
       return [
         {node: source.node, command: guestCommand(type, 'clone', [source.vmid, vmid], flags)},
         ...nativeMigration(type, vmid, migration),
         ...nativeOptions(type, node, 'set', [vmid], allOptions),
-        ...nativeResize(type, node, vmid, bootDiskKey(type, config), diskBytes),
+        ...nativeResize(type, node, vmid, bootDiskKey(type, config), setup.diskBytes),
       ]
     }
+
     const moves = migration === undefined ? [] : [`migrate from ${source.node} to ${node}`]
-    const copies = linked ? [] : cloneNeeds(type, config, {linked, storage: options.storage})
-    const writes = {node: source.node, type, volumes: copies}
-    const isChosen = storage !== undefined && creationOn(node, request.layers).storage === undefined
-    const storageNotes = isChosen
-      ? [`${node} lacks the template's storage, so the disks go to ${storage} (change with --storage)`]
-      : []
     return ok<PlacedGuest>({
       ...guest,
       type,
@@ -289,21 +293,73 @@ function placedClone(
       source: {kind: 'template', ...defined({name: source.name}), vmid: source.vmid, node: source.node},
       memoryBytes: memoryFor(request, type, source.memoryBytes),
       storages: volumesOf(clones, candidate, config),
-      creation: {kind: 'clone', source, sourceNotes: config['description'], options, writes},
-      ...(target !== undefined && {nextNode}),
-      setup: {...(hasOptions && {configure}), ...(hasDefaults && {defaults}), ...defined({diskBytes, migration})},
+      creation: {kind: 'clone', ...creation},
+      ...(creation.options.target !== undefined && {nextNode}),
+      setup,
       ...(isMarkable && {marker}),
       before: [],
       making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(source)}`,
       after: [...moves, ...optionSteps(allOptions)],
       parameters: allOptions,
-      inherited: storage === undefined ? config : withDisksOn(storage, source, config),
+      inherited,
       rootOptions: rootOptionsIn(type, parameters, config),
       warnings: access.warnings,
-      notes: [...storageNotes, ...migrationNotes(type, migration), ...access.notes],
+      notes: [...storageNotes(request, candidate), ...migrationNotes(type, migration), ...access.notes],
       native,
     })
   })
+}
+
+/** The request that copies the source. A clone that migrates afterwards is made on the node of its source. */
+function buildCloneRequest(
+  {description, linked, request, snapshot, type}: Clones,
+  {name}: NamedGuest,
+  {format, migration, node, source, storage}: Candidate,
+  config: Config,
+): CloneRequest {
+  const options = defined({
+    name,
+    full: !linked,
+    snapname: snapshot,
+    target: node === source.node || migration !== undefined ? undefined : node,
+    storage: migration?.cloneStorage ?? storage,
+    format,
+    pool: creationOn(undefined, request.layers).pool,
+    description,
+  })
+
+  const volumes = linked ? [] : cloneNeeds(type, config, {linked, storage: options.storage})
+  return {source, sourceNotes: config['description'], options, writes: {node: source.node, type, volumes}}
+}
+
+/** The steps between the clone task and the start. Those with nothing to do are absent. */
+function planSetup(
+  clones: Clones,
+  candidate: Candidate,
+  marker: Unfinished,
+  parameters: GuestOptions,
+  access: AccessDefaults,
+): SetupSteps {
+  const configure = (current: Config) =>
+    remainingOptions(clones.type, marker, current, (inherited) => clones.options(candidate.node, inherited))
+  // The warnings are already part of the plan.
+  const defaults = () => ({...access, warnings: []})
+
+  return {
+    ...(Object.keys(parameters).length > 0 && {configure}),
+    ...(access.flags.length > 0 && {defaults}),
+    ...defined({diskBytes: growthOf(clones, candidate), migration: marker.migration}),
+  }
+}
+
+function hasOnlyDefaults({configure, defaults, diskBytes, migration}: SetupSteps): boolean {
+  return defaults !== undefined && configure === undefined && diskBytes === undefined && migration === undefined
+}
+
+/** Names the storage if it was chosen for the user. */
+function storageNotes({layers}: GuestCreateRequest, {node, storage}: Candidate): string[] {
+  if (storage === undefined || creationOn(node, layers).storage !== undefined) return []
+  return [`${node} lacks the template's storage, so the disks go to ${storage} (change with --storage)`]
 }
 
 /** With `--no-wait`, no step follows the clone task, so the user must set the defaults. */

@@ -78,6 +78,7 @@ function placeContainer(
       },
       resources,
     )
+
     const {node} = place
     const volume = volumeOn(found, node).unwrapOr('')
     const {choice, storage} = yield* storageOn(request, node, resources)
@@ -85,15 +86,18 @@ function placeContainer(
       ...newContainerOptions({name, volume, setup, creation: defaults, storage, ...defined({password})}),
       ...access.options,
     }
+
     const {entrypoint, env, ...initial} = parameters
     const later = defined({entrypoint, env})
     const {ostemplate: _, ...flags} = initial
+
     const isMissing = found.volumeOn(node) === undefined
     const download = isMissing ? found.fetchTo?.(node).unwrapOr(undefined) : undefined
     const isImplicit = isMissing && source.kind === 'appliance' && request.fetch.download === 'auto'
     const notes = isImplicit
       ? [`no storage has the template, so ${volume} will be downloaded (disable with --no-download)`]
       : []
+
     const warnings: Prose[] = [...place.warnings, ...access.warnings]
     if (source.kind === 'oci') {
       if (!isMissing) warnings.push(storedImageWarning(source.reference, volume, node))

@@ -81,6 +81,7 @@ export function findVmFiles(
     const cloudInit = {...requested, ...access.options}
     const question = {cloudInit, creation: layers.requested, hardware, source: sourceOn(source, undefined)}
     yield* checkNewVm(question, layers.requested)
+
     const releases = pve.service(ReleaseGate)
     const unresolved = request.images ?? []
     if (usesImportStorage(source) || unresolved.some(({content}) => content === 'import')) {
@@ -89,6 +90,7 @@ export function findVmFiles(
     }
 
     const knowsCpu = compareReleases(yield* releases.release(), DEFAULT_CPU.since) >= 0
+
     const refused = new Map<string, string>()
     const sizes = new Map<string, number>()
     for (const volume of namedVolumes(hardware, source)) {
@@ -104,6 +106,7 @@ export function findVmFiles(
 
     const images: ImageOnNode[] = []
     for (const image of unresolved) images.push(yield* await pve.service(ImageResolver).resolve(image, resources))
+
     const vms: NewVms = {request, source, cloudInit, access, knowsCpu, refused, sizes, images, downloads: new Map()}
     return ok<CreationSource>({chooseNode: (guest, expected) => placeVm(pve, vms, guest, expected)})
   })
@@ -154,20 +157,24 @@ function placeVm(
       },
       resources,
     )
+
     const {node} = place
     const {choice, storage} = yield* storageOn(vms, node, resources)
     const download = yield* downloadOn(pve, vms, node, resources)
     const file = download?.file
     const {cdroms, images, source} = yield* imagesOn(vms, node)
     const transfers = images.filter(({transfer}) => transfer !== undefined).map(transferText)
+
     const hardware = {...(await withDrivers(pve, vms, node, resources)), cdroms}
     const uuid = uuidFrom(() => pve.clock.random())
     const vm = {name, source: sourceOn(source, file), hardware, creation: defaults, cloudInit, storage, uuid, knowsCpu}
     const parameters = withDiskFormats(yield* newVmOptions(vm), resources.storages)
+
     const isImage = source.kind === 'image'
     const growth = imageGrowth(request, node)
     const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
     const diskBytes = skipsGrowth ? undefined : growth.diskBytes
+
     const warnings: Prose[] = [...place.warnings, ...access.warnings]
     if (file?.warning !== undefined) warnings.push(file.warning)
     if (skipsGrowth) {
@@ -179,6 +186,7 @@ function placeVm(
     const expected = Object.keys(parameters).filter(
       (key) => isImage && String(parameters[key]).includes('import-from='),
     )
+
     const missing = download?.file.present === false ? [download] : []
     return ok<PlacedGuest>({
       ...guest,

@@ -73,6 +73,7 @@ export function bestNode(
     if (node === undefined || node === candidate) remedy ??= needs.hint
     return needs.message
   }
+
   const placement = placeGuest({...request, refused, storagesOn}, resources)
   return chooseNode(placement, node, name, resources)
     .map(({candidate}) => ({
@@ -93,6 +94,7 @@ export function placeNewGuest(
 ): ResultAsync<NewGuestPlace, Failure> {
   const reach = pve.service(ReachCheck)
   const requirements = {...requirementsOf(request, name), ...defined({node: request.node}), memoryBytes, storagesOn}
+
   const defaultsOn = async (node: string): Promise<CreationDefaults> => {
     const creation = creationOn(node, request.layers)
     return {...creation, bridge: creation.bridge ?? (await reach.defaultBridge(node))}
@@ -101,6 +103,7 @@ export function placeNewGuest(
     const needs = storagesOn(node)
     return typeof needs === 'string' || 'message' in needs ? [] : needs.map(mostlyEmpty)
   }
+
   const placed = reach.placeWith(
     (excluded) => bestNode(requirements, resources, excluded),
     (place) => place.node,
@@ -112,6 +115,7 @@ export function placeNewGuest(
     }),
     new Map(refused),
   )
+
   return new ResultAsync(placed).map(async (place) => ({
     ...place,
     placement: withClassReason(request, place.placement),

@@ -190,9 +190,11 @@ export class NewGuestService extends Service {
     const picked =
       known === undefined ? await this.vmids.pick(races.lost, creation.vmidsOn?.(creation.node)) : ok(known)
     if (picked.isErr()) return err(picked.error)
+
     const vmid = picked.value
     const sinceMs = this.clock.now()
     const sent = await creation.send(vmid)
+
     // The response may be lost. A VMID can be taken only once, so repeating the request is harmless.
     let isAnswered = sent.isOk()
     const repeat = () => creation.send(vmid).andTee(() => (isAnswered = true))
@@ -246,6 +248,7 @@ export class NewGuestService extends Service {
       if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)
       await this.vmids.pause(++races.count, options)
     } else return err(failed)
+
     const late = checkDeadline(options, this.clock, creation.describe(vmid))
     return late === undefined ? this.start(creation, options, races) : err(late)
   }

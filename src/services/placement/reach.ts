@@ -1,4 +1,5 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {DEFAULT_BRIDGE} from '../../domain/device/net-spec.js'
 import {storageOf} from '../../domain/device/disks.js'
@@ -33,6 +34,15 @@ interface SpaceVerdict {
   readonly shortage?: Failure | undefined
   /** Warning for volumes that fit now, but can outgrow a thin storage. */
   readonly overcommitted?: string | undefined
+}
+
+interface NodeVerdict {
+  /** True if the guest can be created on the node, maybe with warnings. */
+  readonly isPossible: boolean
+  /** Why to try another node; undefined if this one meets all requirements. */
+  readonly reason: string | undefined
+  readonly shortage?: Failure
+  readonly warnings: readonly string[]
 }
 
 export type WithWarnings<P> = P & {readonly warnings: readonly string[]}
@@ -72,19 +82,26 @@ export class ReachCheck extends Service {
 
       const node = nodeOf(placed.value)
       if (refused.has(node)) return ok({...placed.value, warnings: []})
-      const needs = await needsOn(node, placed.value)
-      const lack = await this.unmetRequirement(node, needs)
-      const isExcluded = needs.obstacle !== undefined || (lack !== undefined && needs.starts === true)
-      const {shortage, overcommitted}: SpaceVerdict = isExcluded ? {} : await this.space(node, needs)
-      const warnings = [
-        ...(lack === undefined ? [] : [`the guest cannot start on ${node} yet: ${lack}`]),
-        ...(overcommitted === undefined ? [] : [overcommitted]),
-      ]
-      if (shortage === undefined && warnings.length === 0) return ok({...placed.value, warnings})
-      if (shortage === undefined && !isExcluded) fallback ??= {...placed.value, warnings}
-      refused.set(node, shortage?.message ?? lack ?? overcommitted ?? '')
+
+      const {isPossible, reason, shortage, warnings} = await this.judgeNode(node, await needsOn(node, placed.value))
+      if (reason === undefined) return ok({...placed.value, warnings})
+
+      refused.set(node, reason)
       full ??= shortage
+      if (isPossible) fallback ??= {...placed.value, warnings}
     }
+  }
+
+  private async judgeNode(node: string, needs: ReachNeeds): Promise<NodeVerdict> {
+    const lack = await this.unmetRequirement(node, needs)
+    const isExcluded = needs.obstacle !== undefined || (lack !== undefined && needs.starts)
+    if (isExcluded) return {isPossible: false, reason: lack, warnings: []}
+
+    const {shortage, overcommitted} = await this.space(node, needs)
+    if (shortage !== undefined) return {isPossible: false, reason: shortage.message, shortage, warnings: []}
+
+    const warnings = compact([lack !== undefined && `the guest cannot start on ${node} yet: ${lack}`, overcommitted])
+    return {isPossible: true, reason: lack ?? overcommitted, warnings}
   }
 
   /** Returns `no-capacity` if a storage of the node has not enough space for the new volumes. */

@@ -1,5 +1,5 @@
 import path from 'node:path'
-import {ResultAsync} from 'neverthrow'
+import {safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {keysAt} from '../../config/format/known-keys.js'
 import {dictionary} from '../../domain/dictionary.js'
@@ -67,18 +67,20 @@ export function readGuestSpecs<T>(
   schema: z.ZodMiniType<T>,
   runtime: Runtime,
 ): ResultAsync<Values<T>, Failure> {
-  const name = file === '-' ? 'stdin' : file
-  return (file === '-' ? readStdin(runtime) : readTextFile(path.resolve(runtime.cwd, file)))
-    .mapErr((failed) => ({...failed, details: {...failed.details, field: '--file', value: file}}))
-    .andThen((content) =>
-      // Loaded late, because only commands with a file need the parser.
-      ResultAsync.fromSafePromise(import('../../config/format/parse-checked.js')).andThen(({parseEach}) =>
-        parseEach(content, name, {
-          schema,
-          exactNumbers: true,
-          knownKeys: (place) => keysAt(schema, place),
-          remedyAt: (place) => REMEDIES[String(place.at(-1))],
-        }).mapErr((problems) => problemsFailure('usage', 'description of the guest', problems, 'correct them')),
-      ),
-    )
+  return safeTry(async function* () {
+    const read = file === '-' ? readStdin(runtime) : readTextFile(path.resolve(runtime.cwd, file))
+    const content = yield* read.mapErr((failed) => ({
+      ...failed,
+      details: {...failed.details, field: '--file', value: file},
+    }))
+
+    // Loaded late, because only commands with a file need the parser.
+    const {parseEach} = await import('../../config/format/parse-checked.js')
+    return parseEach(content, file === '-' ? 'stdin' : file, {
+      schema,
+      exactNumbers: true,
+      knownKeys: (place) => keysAt(schema, place),
+      remedyAt: (place) => REMEDIES[String(place.at(-1))],
+    }).mapErr((problems) => problemsFailure('usage', 'description of the guest', problems, 'correct them'))
+  })
 }

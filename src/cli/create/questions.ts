@@ -279,8 +279,11 @@ function accessQuestions(wizard: WizardContext): readonly Question[] {
 /** The storages of a node, or else of all nodes. Unsuitable ones come last. */
 function storageChoices({resources, type}: WizardContext, node: string | undefined): Choice[] {
   const storages = resources.storages.filter((storage) => node === undefined || storage.node === node)
-  const obstacleOf = (storage: NodeStorage): string | undefined =>
-    !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
+  const obstacleOf = (storage: NodeStorage): string | undefined => {
+    if (!storage.available) return 'not active'
+    return holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
+  }
+
   const choices = storages
     .toSorted((a, b) => Number(obstacleOf(a) !== undefined) - Number(obstacleOf(b) !== undefined))
     .map((storage): Choice => {

@@ -136,5 +136,7 @@ function settingsOfLayer({
 }
 
 function toSettings(entries: readonly (readonly [string, unknown])[]): Setting[] {
-  return entries.flatMap(([flag, value]) => [value ?? []].flat().map((item): Setting => [flag, String(item)]))
+  return entries
+    .filter(([, value]) => value !== undefined && value !== null)
+    .flatMap(([flag, value]) => [value].flat().map((item): Setting => [flag, String(item)]))
 }

@@ -115,10 +115,16 @@ function networkDefaults(config: Config): AccessDefaults {
 }
 
 function ignoredOptions(config: Config, requested: GuestOptions): string[] {
-  return Object.entries(REPLACED_BY).flatMap(([kind, pattern]) => {
+  const warnings: string[] = []
+  for (const [kind, pattern] of Object.entries(REPLACED_BY)) {
     const file = customFiles(config).get(kind)
     const ignored = Object.keys(requested).filter((option) => pattern.test(option))
-    if (file === undefined || ignored.length === 0) return []
-    return `${ignored.join(', ')} will have no effect, because cicustom replaces the ${kind} settings with ${file}`
-  })
+    if (file === undefined || ignored.length === 0) continue
+
+    warnings.push(
+      `${ignored.join(', ')} will have no effect, because cicustom replaces the ${kind} settings with ${file}`,
+    )
+  }
+
+  return warnings
 }

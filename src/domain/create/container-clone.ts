@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
+import {compact} from '../compact.js'
 import type {ContainerSetup} from './container-setup.js'
 import {plainOptions} from './memory.js'
 import type {CreationDefaults} from './defaults.js'
@@ -124,11 +125,9 @@ function bridgeOf(config: Config): string {
 
 /** The names of the interfaces inside the container. */
 function interfaces(config: Config): Set<string> {
-  return new Set(
-    Object.entries(config).flatMap(([key, value]) =>
-      /^net\d+$/.test(key) ? (netOptions('lxc', String(value)).get('name') ?? []) : [],
-    ),
-  )
+  const nicKeys = Object.keys(config).filter((key) => /^net\d+$/.test(key))
+  const names = nicKeys.map((key) => netOptions('lxc', String(config[key])).get('name'))
+  return new Set(compact(names))
 }
 
 function freeName(names: ReadonlySet<string>): string {

@@ -1,4 +1,5 @@
 import type {GuestOptions} from '../guest-config/options.js'
+import {compact} from '../compact.js'
 import {err, ok, type Result} from 'neverthrow'
 import {MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
@@ -126,8 +127,9 @@ export function storageNeeds(
 
 function needOf(volume: string): StorageNeed {
   const [storage = '', name = ''] = volume.split(':')
-  const content = name.startsWith('iso/') ? 'iso' : name.startsWith('import/') ? 'import' : 'images'
-  return {storage, content}
+  if (name.startsWith('iso/')) return {storage, content: 'iso'}
+  if (name.startsWith('import/')) return {storage, content: 'import'}
+  return {storage, content: 'images'}
 }
 
 /**
@@ -199,8 +201,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 
 /** The default boot order: the disk, then the ISO image, or the network for a VM without an installation medium. */
 function defaultBootOrder(source: NewVmSource, {cdrom, disk, net}: Record<string, string | undefined>): string[] {
-  const keys = source.kind === 'empty' ? [disk, net] : source.kind === 'iso' ? [disk, cdrom] : [disk]
-  return keys.filter((key) => key !== undefined)
+  return compact([disk, source.kind === 'iso' && cdrom, source.kind === 'empty' && net])
 }
 
 /** Combines the requested options with the defaults of a new VM. Cloud images expect a serial console. */

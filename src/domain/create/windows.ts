@@ -47,13 +47,18 @@ export function windowsNotes(vm: GuestOptions): string[] {
   const values = Object.entries(vm).map(([key, value]) => [key, String(value)] as const)
   const disc = values.find(([, value]) => isDriverDisc(value))?.[1].split(',', 1)[0]
   const disk = values.find(([key, value]) => /^(?:scsi|virtio)\d/.test(key) && !value.includes('media=cdrom'))?.[0]
-  const driver = disk?.startsWith('scsi') === true ? 'vioscsi' : 'viostor'
-  return [
-    `set up for ${release}${vm['bios'] === 'ovmf' ? ': UEFI' : ''}${vm['tpmstate0'] === undefined ? '' : ', TPM 2.0'}`,
-    ...(disk === undefined
-      ? []
-      : disc === undefined
-        ? [`Windows Setup has no driver for ${disk}: attach virtio-win.iso, or use --disk with bus=sata`]
-        : [`in Windows Setup, load the driver ${driver} from ${disc} to see the disk`]),
-  ]
+
+  const firmware = vm['bios'] === 'ovmf' ? ': UEFI' : ''
+  const tpm = vm['tpmstate0'] === undefined ? '' : ', TPM 2.0'
+  const summary = `set up for ${release}${firmware}${tpm}`
+  return disk === undefined ? [summary] : [summary, driverNote(disk, disc)]
+}
+
+function driverNote(disk: string, driverIso: string | undefined): string {
+  if (driverIso === undefined) {
+    return `Windows Setup has no driver for ${disk}: attach virtio-win.iso, or use --disk with bus=sata`
+  }
+
+  const driver = disk.startsWith('scsi') ? 'vioscsi' : 'viostor'
+  return `in Windows Setup, load the driver ${driver} from ${driverIso} to see the disk`
 }

@@ -9,6 +9,7 @@ import type {VolumeSpaceNeed, StorageNeed} from './new-guest.js'
 
 const DEVICE_KEY = /^(hostpci|usb|virtiofs)\d+$/
 const KINDS = {hostpci: 'pci', usb: 'usb', virtiofs: 'dir'} as const
+const DRIVE_KINDS: Readonly<Record<string, DiskNeed['kind']>> = {cdrom: 'cdrom', cloudinit: 'generated'}
 
 /**
  * What a guest's configuration needs from its node. Devices of a resource mapping can be on other nodes too; devices,
@@ -54,7 +55,7 @@ function readVolume(type: GuestType, key: string, value: string, disks: DiskNeed
   disks.push({
     key,
     storage,
-    kind: kind === 'cdrom' ? 'cdrom' : kind === 'cloudinit' ? 'generated' : 'disk',
+    kind: DRIVE_KINDS[kind] ?? 'disk',
     ...(format !== undefined && {format}),
     ...(options['replicate'] === false && {skipsReplication: true as const}),
     ...(sizeBytes !== undefined && {bytes: sizeBytes}),

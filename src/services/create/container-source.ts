@@ -70,7 +70,7 @@ export class ContainerSourceService extends Service {
   private readonly files = this.pve.service(VolumeFileService)
   private readonly volumes = this.pve.service(VolumeFinder)
   private readonly templates = this.pve.repository(TemplateRepository)
-  private readonly releases = this.pve.service(ReleaseGate)
+  readonly #releases = this.pve.service(ReleaseGate)
   private readonly arrivals = this.pve.service(FileTransfers)
 
   /** Finds the requested template. Sends only GET requests. */
@@ -204,19 +204,21 @@ export class ContainerSourceService extends Service {
     const reference = readOciReference(`oci:${source.reference}`) ?? {repository: source.reference}
     const {repository} = reference
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node ?? ''
-    return requireOci(this.releases)
-      .andThen(() => this.templates.ociTags(requested, repository))
-      .andThen((tags) => requireTag(reference, tags))
-      .andThen((tag) =>
-        this.listed(resources, node).map(({templates: listed}): FoundSource => {
-          const file = ociFileName({repository, tag})
-          return {
-            source,
-            volumeOn: (at) => listed.find((template) => template.file === file && template.on(at))?.volume,
-            fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
-          }
-        }),
-      )
+
+    return this.steps(async function* () {
+      yield* requireOci(this.#releases)
+
+      const tags = yield* this.templates.ociTags(requested, repository)
+      const tag = yield* requireTag(reference, tags)
+      const file = ociFileName({repository, tag})
+
+      const {templates} = yield* this.listed(resources, node)
+      return ok<FoundSource>({
+        source,
+        volumeOn: (at) => templates.find((template) => template.file === file && template.on(at))?.volume,
+        fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
+      })
+    })
   }
 
   /** Template files on all storages, with the nodes that can use them. */

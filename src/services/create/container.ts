@@ -1,4 +1,5 @@
 import {Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {checkContainerClone, containerCloneOptions} from '../../domain/create/container-clone.js'
 import {countUpNic} from '../../domain/create/counted-addresses.js'
@@ -20,7 +21,7 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
   check: ({layers}) => checkMemory(creationOn(undefined, layers).memoryBytes),
   addresses: ({setup}) =>
     [setup.net, ...setup.nets].flatMap((net) =>
-      ['ip', 'ip6', 'hwaddr'].flatMap((key) => net.get(key) ?? []).filter((address) => /[/:]/.test(address)),
+      compact([net.get('ip'), net.get('ip6'), net.get('hwaddr')]).filter((address) => /[/:]/.test(address)),
     ),
   countUp(request, offset) {
     const {setup} = request
@@ -31,11 +32,8 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
     }))
   },
   storages: ({fetch: {templateStorage}, setup: {mounts, rootDisk}}) => {
-    const disks = [...(rootDisk === undefined ? [] : [rootDisk]), ...mounts]
-    return [
-      ...disks.flatMap((disk) => (disk.source.kind === 'volume' ? [] : (disk.storage ?? []))),
-      ...(templateStorage === undefined ? [] : [templateStorage]),
-    ]
+    const newDisks = compact([rootDisk, ...mounts]).filter((disk) => disk.source.kind !== 'volume')
+    return compact([...newDisks.map((disk) => disk.storage), templateStorage])
   },
   templateOf,
   findFiles: findContainerFile,

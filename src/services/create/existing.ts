@@ -123,19 +123,20 @@ export class ExistingGuests extends Service {
    * `node-offline` if a nameless guest of an offline node may be the expected one
    */
   plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
-    return new ResultAsync(this.find(type, expected, options)).andThen((listed) => {
-      if (listed === undefined) return okAsync(undefined)
+    return this.steps<ExistingPlan | undefined>(async function* () {
+      const listed = yield* await this.#find(type, expected, options)
+      if (listed === undefined) return ok(undefined)
+
       // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
       const mayBeOutdated =
         listed.lock !== undefined || listed.pool !== (expected.settings?.creation.pool ?? listed.pool)
-      return (mayBeOutdated ? locateGuest(this.cluster, listed) : okAsync<Guest, Failure>(listed))
-        .andThen((found) => this.checkUnlocked(found).map((status) => ({...found, status})))
-        .andThen((guest) =>
-          this.guests.config(guest).andThen((config) => {
-            const mark = readOrigin(config['description'], guest.vmid)?.unfinished
-            return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected, config)
-          }),
-        )
+      const located = mayBeOutdated ? yield* locateGuest(this.cluster, listed) : listed
+      const status = yield* this.#checkUnlocked(located)
+      const guest = {...located, status}
+
+      const config = yield* this.guests.config(guest)
+      const mark = readOrigin(config['description'], guest.vmid)?.unfinished
+      return mark === undefined ? this.#keep(guest, config, expected) : this.resume(guest, mark, expected, config)
     })
   }
 
@@ -157,7 +158,7 @@ export class ExistingGuests extends Service {
     )
   }
 
-  private keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
+  #keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
     const compared = compare(guest, config, settings)
     const {warnings = []} = compared
     const found = {...changeOf(guest, guest.status, false), ...compared}
@@ -178,7 +179,7 @@ export class ExistingGuests extends Service {
    * @param current the guest's configuration, to find the defaults and root-only options that it still needs
    */
   resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
-    const {firstBoot, resume, setupScript, ssh, start, waitFor} = expected
+    const {firstBoot, resume, setupScript, ssh} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: finishHint(guest),
@@ -186,46 +187,36 @@ export class ExistingGuests extends Service {
       })
     }
 
-    return checkUserDataResumable(guest, mark, (firstBoot ?? setupScript) !== undefined)
-      .asyncAndThen(() => checkScriptRoute(setupScript, guest.node))
-      .andThen(() => this.cluster.resources())
-      .andThen((resources) => resume({guest, mark, resources}))
-      .andThen((setup) => {
-        const finish: Finish = {
-          ...setup,
-          configure: (config) =>
-            (setup.configure?.(config) ?? ok<GuestOptions, Failure>({})).map((all) =>
-              changedOptions(guest, all, config),
-            ),
-          ssh,
-          start,
-          firstBoot,
-          setupScript,
-          waitFor,
-          isMarked: expected.handover === undefined,
-          isRunning: guest.status === 'running',
-          // The guest may have been used since the first attempt, so it is never removed.
-          removeOnFailure: false,
-        }
-        const set = rootOptionsIn(guest.type, finish.configure?.(current).unwrapOr({}) ?? {}, current)
-        const change = {guest: onFinalNode(guest, setup), set}
-        const refusal = expected.refuseRoot?.(rootKeys(change))
-        if (refusal !== undefined) return errAsync(refusal)
-        const usesSsh = ssh !== undefined && rootKeys(change).length > 0
-        const notes = [...(setup.defaults?.(current).notes ?? []), ...(usesSsh ? [rootNote(change)] : [])]
-        const plan: ExistingPlan = makePlan({
-          preview: {
-            ...changeOf(onFinalNode(guest, setup), guest.status, true),
-            resumed: true as const,
-            ...(notes.length > 0 && {notes}),
-          },
-          apply: (options) => new ResultAsync(this.complete(guest, mark, finish, expected, options)),
-        })
-        return usesSsh ? checkAsRoot(this.pve, ssh, change).map(() => plan) : okAsync(plan)
-      })
+    return this.steps<ExistingPlan>(async function* () {
+      yield* checkUserDataResumable(guest, mark, (firstBoot ?? setupScript) !== undefined)
+      yield* checkScriptRoute(setupScript, guest.node)
+
+      const resources = yield* this.cluster.resources()
+      const setup = yield* resume({guest, mark, resources})
+      const finish = planFinish(guest, setup, expected)
+
+      const set = rootOptionsIn(guest.type, finish.configure?.(current).unwrapOr({}) ?? {}, current)
+      const change = {guest: onFinalNode(guest, setup), set}
+      const refusal = expected.refuseRoot?.(rootKeys(change))
+      if (refusal !== undefined) return err(refusal)
+
+      const notes = [...(setup.defaults?.(current).notes ?? [])]
+      if (ssh !== undefined && rootKeys(change).length > 0) {
+        yield* checkAsRoot(this.pve, ssh, change)
+        notes.push(rootNote(change))
+      }
+
+      const preview: ExistingGuest = {
+        ...changeOf(change.guest, guest.status, true),
+        resumed: true,
+        ...(notes.length > 0 && {notes}),
+      }
+      const apply = (options: ApplyOptions) => new ResultAsync(this.#complete(guest, mark, finish, expected, options))
+      return ok(makePlan({preview, apply}))
+    })
   }
 
-  private async complete(
+  async #complete(
     found: Guest,
     mark: Unfinished,
     finish: Finish,
@@ -265,7 +256,7 @@ export class ExistingGuests extends Service {
     })
   }
 
-  private async find(
+  async #find(
     type: GuestType,
     {acceptsTemplate, allowDuplicate, name, vmid}: Expected,
     options: WaitOptions,
@@ -318,7 +309,7 @@ export class ExistingGuests extends Service {
   }
 
   /** Status of the guest. Fails if it is still locked by its creation. */
-  private checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
+  #checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
     return this.guests.current(guest).andThen(({lock, status}) => {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
       const topic = topicOf(guest.type)
@@ -327,6 +318,24 @@ export class ExistingGuests extends Service {
         details: {vmid: guest.vmid, node: guest.node, lock},
       })
     })
+  }
+}
+
+/** All steps that complete an unfinished guest. Options that it already has are not set again. */
+function planFinish(guest: Guest, setup: SetupSteps, expected: Expected): Finish {
+  const {firstBoot, handover, setupScript, ssh, start, waitFor} = expected
+  return {
+    ...setup,
+    configure: (config) => setup.configure?.(config).map((all) => changedOptions(guest, all, config)) ?? ok({}),
+    ssh,
+    start,
+    firstBoot,
+    setupScript,
+    waitFor,
+    isMarked: handover === undefined,
+    isRunning: guest.status === 'running',
+    // The guest may have been used since the first attempt, so it is never removed.
+    removeOnFailure: false,
   }
 }
 

@@ -342,14 +342,18 @@ function withoutIdentity({smbios1, ...rest}: GuestOptions, {options}: VmHardware
 
 /** Volumes that must already exist. */
 function namedVolumes(hardware: VmHardware, source: NewSource): string[] {
-  const own = source.kind === 'iso' ? [source.volume] : []
-  const image = source.kind === 'image' && source.image.kind === 'volume' ? [source.image.volume] : []
-  const disks = hardware.disks.flatMap((disk) =>
-    disk.source.kind === 'import' ? [disk.source.from] : disk.source.kind === 'volume' ? [disk.source.volume] : [],
-  )
-  return [...new Set([...own, ...image, ...disks, ...(hardware.cdroms ?? [])])].filter(
-    (volume) => !volume.startsWith('/'),
-  )
+  const volumes = new Set<string>()
+  if (source.kind === 'iso') volumes.add(source.volume)
+  if (source.kind === 'image' && source.image.kind === 'volume') volumes.add(source.image.volume)
+
+  for (const disk of hardware.disks) {
+    if (disk.source.kind === 'import') volumes.add(disk.source.from)
+    if (disk.source.kind === 'volume') volumes.add(disk.source.volume)
+  }
+
+  for (const cdrom of hardware.cdroms ?? []) volumes.add(cdrom)
+
+  return [...volumes].filter((volume) => !volume.startsWith('/'))
 }
 
 /** @param file downloaded image; its storage determines the volume ID */

@@ -1,4 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -111,7 +112,7 @@ export class TakenCheck extends Service {
         const config = (await this.guests.config(guest)).unwrapOr<Record<string, unknown>>({})
         // A template build only borrows an address, and a repeated command must be able to clean up after it.
         if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return ok(undefined)
-        const used = cardsOf(guest.type, config).flatMap(({addresses: fixed, mac}) => [...fixed, mac ?? []].flat())
+        const used = cardsOf(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)
         return fail('conflict', `${guestLabel(guest)} already has the address ${shared}`, {

@@ -1,4 +1,5 @@
 import {ok, okAsync, type Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {countUpCloudInit} from '../../domain/create/counted-addresses.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {vmSettings} from '../../domain/create/differences.js'
@@ -32,10 +33,10 @@ export const VMS: GuestKind<VmCreateRequest> = {
   ],
   countUp: (request, offset) =>
     countUpCloudInit(request.cloudInit, offset).map((cloudInit) => ({...request, cloudInit})),
-  storages: ({hardware, source}) => [
-    ...hardware.disks.flatMap((disk) => (disk.source.kind === 'volume' ? [] : (disk.storage ?? []))),
-    ...(source.kind === 'image' && source.imageStorage !== undefined ? [source.imageStorage] : []),
-  ],
+  storages: ({hardware, source}) => {
+    const newDisks = hardware.disks.filter((disk) => disk.source.kind !== 'volume')
+    return compact([...newDisks.map((disk) => disk.storage), source.kind === 'image' && source.imageStorage])
+  },
   templateOf,
   findFiles: findVmFiles,
   needsDefaultStorage: ({cloudInit, hardware, layers, source}) =>

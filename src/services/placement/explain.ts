@@ -1,4 +1,4 @@
-import type {Result, ResultAsync} from 'neverthrow'
+import {ok, type Result, type ResultAsync} from 'neverthrow'
 import {explainGuest} from '../../domain/migration/explain.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestRef, type Guest} from '../../domain/guest.js'
@@ -39,7 +39,7 @@ export interface AlternativeNode {
 
 /** Explains where guests can run. Sends only GET requests. */
 export class PlacementService extends Service {
-  private readonly finder = this.pve.service(GuestService)
+  readonly #finder = this.pve.service(GuestService)
   private readonly facts = this.pve.service(PlacementFactsService)
 
   /**
@@ -47,35 +47,32 @@ export class PlacementService extends Service {
    * @param named a single node to check: `refused`, `no-capacity` or `node-offline` with the reason if it cannot take the guest
    */
   explain(nameOrId: string, policy: PlacementPolicy, named?: string): ResultAsync<GuestPlacement, Failure> {
-    return this.finder.find(undefined, nameOrId).andThen(({vmid}) =>
-      this.cluster.resources(undefined, 'all').andThen((resources) =>
-        this.facts
-          .complete(resources, (guest) => guest.vmid === vmid)
-          .andThen((facts) => {
-            const guest = facts.guests.find((candidate) => candidate.vmid === vmid)
-            if (guest === undefined) return fail('not-found', `guest ${nameOrId} no longer exists`)
-            const placement = explainGuest(facts, guest, policy)
-            return chooseNode(placement, named, guestLabel(guest), resources).map(({candidate}): GuestPlacement => {
-              return {
-                guest: {...guestRef(guest), node: guest.node, status: guest.status},
-                node: candidate.node,
-                reason: named === undefined ? placementReason(placement) : 'requested with --to',
-                ranked: placement.candidates.map((candidate) => ({
-                  node: candidate.node,
-                  score: readable(candidate.score ?? 0),
-                  parts: readableParts(candidate.parts ?? []),
-                  ...(candidate.freeMemoryAfterBytes !== undefined && {
-                    freeMemoryAfterBytes: candidate.freeMemoryAfterBytes,
-                  }),
-                  guestCount: candidate.guestCount,
-                })),
-                rejected: placement.rejected,
-                memoryCeiling: policy.memoryCeiling,
-              }
-            })
-          }),
-      ),
-    )
+    return this.steps(async function* () {
+      const {vmid} = yield* this.#finder.find(undefined, nameOrId)
+      const resources = yield* this.cluster.resources(undefined, 'all')
+      const facts = yield* this.facts.complete(resources, (guest) => guest.vmid === vmid)
+
+      const guest = facts.guests.find((candidate) => candidate.vmid === vmid)
+      if (guest === undefined) return fail('not-found', `guest ${nameOrId} no longer exists`)
+
+      const placement = explainGuest(facts, guest, policy)
+      const {candidate} = yield* chooseNode(placement, named, guestLabel(guest), resources)
+
+      return ok<GuestPlacement>({
+        guest: {...guestRef(guest), node: guest.node, status: guest.status},
+        node: candidate.node,
+        reason: named === undefined ? placementReason(placement) : 'requested with --to',
+        ranked: placement.candidates.map(({freeMemoryAfterBytes, guestCount, node, parts = [], score = 0}) => ({
+          node,
+          score: readable(score),
+          parts: readableParts(parts),
+          ...(freeMemoryAfterBytes !== undefined && {freeMemoryAfterBytes}),
+          guestCount,
+        })),
+        rejected: placement.rejected,
+        memoryCeiling: policy.memoryCeiling,
+      })
+    })
   }
 
   /**

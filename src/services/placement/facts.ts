@@ -1,4 +1,4 @@
-import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
@@ -37,7 +37,7 @@ export class PlacementFactsService extends Service {
   private readonly nodes = this.pve.repository(NodeRepository)
   private readonly ha = this.pve.repository(HaRepository)
   private readonly mappings = this.pve.repository(MappingRepository)
-  private readonly releases = this.pve.service(ReleaseGate)
+  readonly #releases = this.pve.service(ReleaseGate)
   private readonly limit = new NodeLimit()
 
   /**
@@ -57,17 +57,20 @@ export class PlacementFactsService extends Service {
   complete(resources: ClusterResources, concerned: GuestFilter): ResultAsync<PlacementFacts, Failure> {
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
     const chosen = resources.guests.filter((guest) => online.has(guest.node) && concerned(guest))
-    return this.haFacts(resources).andThen((ha) =>
-      ResultAsync.combine([
-        this.configs(withTied(chosen, resources, ha.rules)),
-        this.bridges(online, chosen),
+
+    return this.steps(async function* () {
+      const ha = yield* this.#haFacts(resources)
+      const [configs, bridges, replicas] = yield* ResultAsync.combine([
+        this.#configs(withTied(chosen, resources, ha.rules)),
+        this.#bridges(online, chosen),
         this.replicaNodes(chosen, resources),
-      ]).andThen(([configs, bridges, replicas]) =>
-        this.mappingsFor([...configs].map(([vmid, config]) => needsOf(vmid, config, resources))).map((mappings) =>
-          factsOf(resources, ha, configs, bridges, mappings, replicas),
-        ),
-      ),
-    )
+      ])
+
+      const needs = [...configs].map(([vmid, config]) => needsOf(vmid, config, resources))
+      const mappings = yield* this.#mappingsFor(needs)
+
+      return ok(factsOf(resources, ha, configs, bridges, mappings, replicas))
+    })
   }
 
   /** The targets of replication jobs by VMID. They are read only if one of `guests` is on a node with ZFS. */
@@ -91,7 +94,7 @@ export class PlacementFactsService extends Service {
       })
   }
 
-  private haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
+  #haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
     const nodeNames = nodes.map(({node}) => node)
     const members = this.ha
       .members()
@@ -101,29 +104,29 @@ export class PlacementFactsService extends Service {
           ? okAsync<HaMember[], Failure>([])
           : errAsync(failed),
       )
-    return members.andThen((known) => {
-      if (known.length === 0) return okAsync<HaFacts, Failure>({rules: NO_HA_RULES, members: new Map()})
-      return this.releases.release().andThen((release) =>
-        compareReleases(release, '9.0') >= 0
-          ? this.ha
-              .rules()
-              .map((rules): HaFacts => ({
-                rules: withPositiveAffinities(rules, nodeNames),
-                members: managedResources(known),
-              }))
-              .orElse((failed) => (hasHaGroups(failed) ? this.groupFacts(known) : errAsync(failed)))
-          : this.groupFacts(known),
-      )
+
+    return this.steps<HaFacts>(async function* () {
+      const known = yield* members
+      if (known.length === 0) return ok({rules: NO_HA_RULES, members: new Map()})
+
+      const release = yield* this.#releases.release()
+      const hasRules = compareReleases(release, '9.0') >= 0
+      if (!hasRules) return this.#groupFacts(known)
+
+      const rules = await this.ha.rules()
+      if (rules.isErr()) return hasHaGroups(rules.error) ? this.#groupFacts(known) : err(rules.error)
+
+      return ok({rules: withPositiveAffinities(rules.value, nodeNames), members: managedResources(known)})
     })
   }
 
   /** HA groups, which exist before 9.0, and after an upgrade until the cluster has migrated them to rules. */
-  private groupFacts(known: readonly HaMember[]): ResultAsync<HaFacts, Failure> {
+  #groupFacts(known: readonly HaMember[]): ResultAsync<HaFacts, Failure> {
     return this.ha.groups().map((groups) => fromGroups(known, groups))
   }
 
   /** Configurations by VMID, without deleted guests and those that cannot be read. */
-  private configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
+  #configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
     const reads = guests.map((guest) =>
       this.limit.run(guest.node, () =>
         followingMigration(this.cluster, guest, (located) => this.guests.config(located)).map(
@@ -140,10 +143,7 @@ export class PlacementFactsService extends Service {
   }
 
   /** Bridges of each node that responds. Not needed if no guest moves. */
-  private bridges(
-    nodes: ReadonlySet<string>,
-    guests: readonly Guest[],
-  ): ResultAsync<Map<string, Set<string>>, Failure> {
+  #bridges(nodes: ReadonlySet<string>, guests: readonly Guest[]): ResultAsync<Map<string, Set<string>>, Failure> {
     if (guests.length === 0) return okAsync(new Map())
     const reads = [...nodes].map((node) =>
       this.limit.run(node, () => this.nodes.bridges(node).map((names) => [node, new Set(names)] as const)),
@@ -156,7 +156,7 @@ export class PlacementFactsService extends Service {
     )
   }
 
-  private mappingsFor(needs: readonly GuestNeeds[]): ResultAsync<Mappings, Failure> {
+  #mappingsFor(needs: readonly GuestNeeds[]): ResultAsync<Mappings, Failure> {
     const kinds = [...new Set(needs.flatMap(({devices}) => devices.map(({kind}) => kind)))].sort()
     return ResultAsync.combine(kinds.map((kind) => this.mappings.list(kind).map((list) => [kind, list] as const))).map(
       (lists) => new Map(lists),

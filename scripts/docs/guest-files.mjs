@@ -8,7 +8,7 @@ const require = createRequire(import.meta.url)
 const z = require('zod/mini')
 const {containerOptions, containerSpec} = require('../../src/cli/create/container-options.ts')
 const {cloudInitOptions} = require('../../src/cli/create/cloud-init-flags.ts')
-const {keyOf} = require('../../src/cli/create/options.ts')
+const {fileKey} = require('../../src/cli/create/options.ts')
 const {vmOptions, vmSpec} = require('../../src/cli/create/vm-options.ts')
 
 /** Keys that have no flag, or that differ from their flag. */
@@ -73,7 +73,7 @@ function allowLooseValues({jsonSchema: node}) {
 }
 
 function addDescriptions(node, options) {
-  const flags = new Map(Object.entries(options).map(([name, option]) => [keyOf(name, option), option.flag]))
+  const flags = new Map(Object.entries(options).map(([name, option]) => [fileKey(name, option), option.flag]))
   for (const [key, property] of Object.entries(node.properties ?? {})) {
     Object.assign(
       property,

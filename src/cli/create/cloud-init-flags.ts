@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {accessFlags, readAccess, type AccessFlags, type AccessInput} from './access-flags.js'
-import {flagsOf, inGroup, list, text, typedOptions, yesNo, type fieldsOf} from './options.js'
+import {toFlags, inGroup, list, text, typedOptions, yesNo, type toFileFields} from './options.js'
 
 export const cloudInitOptions = inGroup('CLOUD-INIT', {
   user: text('Name of the cloud-init user account that gets the SSH keys and the password.', 'NAME', {api: 'ciuser'}),
@@ -25,10 +25,10 @@ export const cloudInitOptions = inGroup('CLOUD-INIT', {
 })
 
 /** Cloud-init flags of `cloudinit set` and of commands that create VMs. */
-export const cloudInitFlags = {...flagsOf(cloudInitOptions), ...accessFlags('CLOUD-INIT', "the user's password")}
+export const cloudInitFlags = {...toFlags(cloudInitOptions), ...accessFlags('CLOUD-INIT', "the user's password")}
 
 /** The settings that the flags give. Fails the type check if a flag has no counterpart in `CloudInitSpec`. */
-type FlagSettings = Pick<CloudInitSpec, keyof ReturnType<typeof fieldsOf<typeof cloudInitOptions>>>
+type FlagSettings = Pick<CloudInitSpec, keyof ReturnType<typeof toFileFields<typeof cloudInitOptions>>>
 
 /** The requested settings. The password is separate, because it is sent as `cipassword`. */
 export interface CloudInitRequest {

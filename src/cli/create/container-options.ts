@@ -6,7 +6,7 @@ import {memoryFlag, textFlag, textsFlag} from '../flags.js'
 import {accessFlags, keyOption} from './access-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
-import {asIs, count, disk, fieldsOf, flagsOf, inGroup, list, memory, only, option, text, yesNo} from './options.js'
+import {asIs, count, disk, toFileFields, toFlags, inGroup, list, memory, only, option, text, yesNo} from './options.js'
 import {variableFlags} from '../guest-config/variable-flags.js'
 
 export const containerOptions = {
@@ -64,7 +64,7 @@ export const containerOptions = {
 }
 
 export const containerFlags = {
-  ...flagsOf(containerOptions),
+  ...toFlags(containerOptions),
   set: textsFlag('Set any other Proxmox VE option, e.g. dev0=/dev/net/tun; repeatable.', 'KEY=VALUE'),
   ...variableFlags,
   'no-net': Flags.boolean({
@@ -86,7 +86,7 @@ export const containerSpec = z.strictObject({
   kind: z.optional(z.enum(['lxc'])),
   name: specField.text,
   template: specField.text,
-  ...fieldsOf({...containerOptions, ...keyOption}),
+  ...toFileFields({...containerOptions, ...keyOption}),
 })
 
 export type ContainerOptions = z.infer<typeof containerSpec>

@@ -15,7 +15,7 @@ import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {ContainerSource} from '../../services/create/container-source.js'
 import type {ContainerCreateRequest} from '../../services/create/request.js'
 import {readPairs} from '../guest-config/pairs.js'
-import {checkOverlap, othersOf} from './set-flag.js'
+import {checkOverlap, parseSetOptions} from './set-flag.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 import type {FlagValues} from '../list-command.js'
 import {Secret} from '../../domain/text/secret.js'
@@ -55,8 +55,8 @@ export function containerRequest(
   const {download = false, templateStorage} = options
   return guestRequest('lxc', options, environment).andThen((request) =>
     Result.combine([
-      sourceOf(options, environment.machineClass),
-      setupOf(options, environment.sshKeys),
+      chooseSource(options, environment.machineClass),
+      parseSetup(options, environment.sshKeys),
       checkPassword(environment),
     ]).map(([source, setup]) => ({
       ...request,
@@ -68,7 +68,10 @@ export function containerRequest(
 }
 
 /** The source on the command line, or that of the machine class. Machine classes with a disk image are only for VMs. */
-function sourceOf(options: ContainerOptions, machineClass: MachineClass | undefined): Result<ContainerSource, Failure> {
+function chooseSource(
+  options: ContainerOptions,
+  machineClass: MachineClass | undefined,
+): Result<ContainerSource, Failure> {
   const {linked = false, oci, template} = options
   if (template !== undefined && oci !== undefined) {
     return fail('usage', `cannot combine a template ("${template}") with --oci`, {
@@ -101,12 +104,15 @@ function sourceOf(options: ContainerOptions, machineClass: MachineClass | undefi
       })
 }
 
-function setupOf(options: ContainerOptions, sshKeys: readonly string[] | undefined): Result<ContainerSetup, Failure> {
+function parseSetup(
+  options: ContainerOptions,
+  sshKeys: readonly string[] | undefined,
+): Result<ContainerSetup, Failure> {
   const {privileged} = options
   return Result.combine([
-    disksOf(options),
-    netsOf(options),
-    featuresOf(options),
+    parseDisks(options),
+    parseNicOptions(options),
+    parseFeatures(options),
     sentOptions(containerOptions, options),
   ]).map(([disks, nets, features, sent]) => ({
     ...disks,
@@ -117,7 +123,7 @@ function setupOf(options: ContainerOptions, sshKeys: readonly string[] | undefin
   }))
 }
 
-function disksOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'mounts' | 'rootDisk'>, Failure> {
+function parseDisks(options: ContainerOptions): Result<Pick<ContainerSetup, 'mounts' | 'rootDisk'>, Failure> {
   const {diskSize, mounts = [], rootfs} = options
   if (rootfs !== undefined && diskSize !== undefined) {
     return fail('usage', '--rootfs and --disk-size describe the same disk', {
@@ -128,20 +134,20 @@ function disksOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'mounts
 
   const root: Result<DiskSpec | undefined, Failure> =
     rootfs === undefined ? ok(undefined) : parseDiskSpec(rootfs, 'lxc')
-  return Result.combine([root, Result.combine(mounts.map((spec) => mountOf(spec)))]).map(([rootDisk, disks]) => ({
+  return Result.combine([root, Result.combine(mounts.map((spec) => parseMount(spec)))]).map(([rootDisk, disks]) => ({
     mounts: disks,
     ...(rootDisk !== undefined && {rootDisk}),
   }))
 }
 
-function mountOf(spec: string): Result<DiskSpec, Failure> {
+function parseMount(spec: string): Result<DiskSpec, Failure> {
   return parseDiskSpec(spec, 'lxc').andThen((disk) =>
     disk.options.has('mp') ? ok(disk) : fail('usage', `--mount: "${spec}" has no mount path`, {hint: 'Add mp=/PATH'}),
   )
 }
 
 /** The NICs: a single one from the short flags, or any number from `--net`. */
-function netsOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'netless' | 'nets'>, Failure> {
+function parseNicOptions(options: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'netless' | 'nets'>, Failure> {
   const {firewall, gateway: gw, gateway6: gw6, ip, ip6, mac: hwaddr, nets = [], vlan: tag} = options
   const given = {ip, gw, ip6, gw6, tag, hwaddr, firewall: firewall === undefined ? undefined : Number(firewall)}
   const short = Object.entries(given).flatMap(([key, value]) => (value === undefined ? [] : [`${key}=${value}`]))
@@ -162,7 +168,7 @@ function netsOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 
 }
 
 /** Also accepts the lists of `pct`, such as `keyctl=1,nesting=1`. Nesting is separate, because it has a default. */
-function featuresOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'features' | 'nesting'>, Failure> {
+function parseFeatures(options: ContainerOptions): Result<Pick<ContainerSetup, 'features' | 'nesting'>, Failure> {
   const features: string[] = []
   let {nesting} = options
   for (const {key, value} of (options.features ?? []).flatMap(splitPropertyString)) {
@@ -185,7 +191,7 @@ function featuresOf(options: ContainerOptions): Result<Pick<ContainerSetup, 'fea
 }
 
 function checkSet(set: object, typed: ContainerOptions): Result<void, Failure> {
-  return setupOf(typed, undefined).andThen(({mounts, net, nets, options}) =>
+  return parseSetup(typed, undefined).andThen(({mounts, net, nets, options}) =>
     checkOverlap(set, typed, {
       ...options,
       features: typed.features ?? typed.nesting,
@@ -216,12 +222,12 @@ export function readContainerCreate(
 ): ResultAsync<GuestBatches<ContainerCreateRequest>, Failure> {
   const given = typedGuest(containerOptions, args, flags) as ContainerOptions
   const typed = flags['no-net'] === true ? {...given, nets: ['none']} : given
-  const fieldOf = fieldNames({'': {...containerOptions, ...keyOption}}, {...flags}, flags.file)
+  const fieldName = fieldNames({'': {...containerOptions, ...keyOption}}, {...flags}, flags.file)
   const readInputs = () =>
     ResultAsync.combine([
       readAccess(flags, input),
       readPairs(flags.set ?? [], input.runtime)
-        .andThen((pairs) => othersOf('lxc', pairs))
+        .andThen((pairs) => parseSetOptions('lxc', pairs))
         .andThrough((set) => checkSet(set, typed)),
     ])
 
@@ -241,7 +247,7 @@ export function readContainerCreate(
         options: {...request.setup.options, ...set, ...(env !== undefined && {env: new Secret(env)})},
       }
       const fetch = {...request.fetch, download: options.download ?? ('auto' as const)}
-      return ok({...request, setup, fetch, fieldOf})
+      return ok({...request, setup, fetch, fieldName})
     }),
   )
 }

@@ -64,12 +64,12 @@ export abstract class GuestCreateCommand extends BaseCommand {
 
     const settings = await this.settings()
     const pve = await this.pve()
-    const [{creationQuestions}, {overviewOf, loadWizardContext}] = await Promise.all([
+    const [{creationQuestions}, {summarizeCluster, loadWizardContext}] = await Promise.all([
       import('./questions.js'),
       import('./wizard-context.js'),
     ])
     const wizard = await this.unwrap(loadWizardContext(this.guestType, settings, pve, this.environment))
-    this.note(overviewOf(wizard.resources))
+    this.note(summarizeCluster(wizard.resources))
 
     const isAsked = ({key}: Question) => !has(key.slice(2))
     return creationQuestions(wizard, args['name'] !== undefined).filter(isAsked)

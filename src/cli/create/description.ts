@@ -80,7 +80,7 @@ export function guestRequest(
     storage,
     tags,
   })
-  return nodeOf(options, machineClass).map((node) => ({
+  return requestedNode(options, machineClass).map((node) => ({
     name,
     ...node,
     ...defined({vmid, memoryCeiling}),
@@ -100,7 +100,7 @@ export function guestRequest(
 }
 
 /** Returns the requested node. A machine class that names a node allows only that node. */
-function nodeOf(
+function requestedNode(
   options: GuestFileOptions,
   machineClass: MachineClass | undefined,
 ): Result<Pick<GuestCreateRequest, 'boundBy' | 'node'>, Failure> {

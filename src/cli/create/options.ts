@@ -73,16 +73,16 @@ export function inGroup<T extends OptionTable>(helpGroup: string, table: T): T {
   ) as T
 }
 
-export function flagsOf<T extends OptionTable>(table: T): {[Flag in keyof T]: T[Flag]['flag']} {
+export function toFlags<T extends OptionTable>(table: T): {[Flag in keyof T]: T[Flag]['flag']} {
   return Object.fromEntries(Object.entries(table).map(([name, {flag}]) => [name, flag])) as never
 }
 
 /** The fields of all options in a file, for a zod object. */
-export function fieldsOf<T extends OptionTable>(
+export function toFileFields<T extends OptionTable>(
   table: T,
 ): {[Flag in keyof T as KeyOf<Flag, T[Flag]>]: T[Flag]['field']} {
   return Object.fromEntries(
-    Object.entries(table).map(([name, definition]) => [keyOf(name, definition), definition.field]),
+    Object.entries(table).map(([name, definition]) => [fileKey(name, definition), definition.field]),
   ) as never
 }
 
@@ -140,7 +140,7 @@ export function fieldNames(
 }
 
 /** The key of an option in a file. */
-export function keyOf(flag: string, {key = camel(flag)}: {readonly key?: string}): string {
+export function fileKey(flag: string, {key = camel(flag)}: {readonly key?: string}): string {
   return key
 }
 

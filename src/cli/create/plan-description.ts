@@ -27,7 +27,7 @@ interface SpecPlanRequest {
  * Previews what `vm create -f` or `lxc create -f` would do. Fails with `usage` for an invalid file, and otherwise like
  * `planGuests`.
  */
-export function planOfSpec(
+export function previewGuestFile(
   {ceilingPercent, file, node, type}: SpecPlanRequest,
   context: ContextSettings,
   input: GuestCreateInput,

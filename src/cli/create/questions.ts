@@ -56,7 +56,7 @@ const distinct = (choices: readonly Choice[]): Choice[] =>
   choices.filter(({value}, at) => choices.findIndex((other) => other.value === value) === at)
 
 /** The node that was chosen, or the only one; undefined if the command will choose it. */
-function nodeOf({nodes}: ClusterResources, answers: Answers): string | undefined {
+function chosenNode({nodes}: ClusterResources, answers: Answers): string | undefined {
   return first(answers, '--node') ?? (nodes.length === 1 ? nodes[0]?.node : undefined)
 }
 
@@ -125,13 +125,13 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
     {
       key: '--storage',
       ask: 'Which storage?',
-      choices: (answers) => [DEFAULT_CHOICE, ...storageChoices(wizard, nodeOf(resources, answers))],
+      choices: (answers) => [DEFAULT_CHOICE, ...storageChoices(wizard, chosenNode(resources, answers))],
     },
     {
       key: '--bridge',
       ask: 'Which network (bridge)?',
       async choices(answers) {
-        const bridges = await wizard.bridges(nodeOf(resources, answers))
+        const bridges = await wizard.bridges(chosenNode(resources, answers))
         return distinct([DEFAULT_CHOICE, ...bridges.map((bridge) => ({value: bridge, text: bridge}))])
       },
     },
@@ -141,11 +141,11 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
     {
       key: '?end',
       ask(answers) {
-        const node = nodeOf(resources, answers)
+        const node = chosenNode(resources, answers)
         return `Create ${first(answers, 'name') ?? `the ${noun}`}${node === undefined ? '' : ` on ${node}`}?`
       },
       choices(answers) {
-        const node = nodeOf(resources, answers)
+        const node = chosenNode(resources, answers)
         const saved = Object.entries(savedDefaults(resources, answers)).map(([key, value]) => `${key}: ${value}`)
         const save = {
           value: `save:${node}`,
@@ -279,13 +279,13 @@ function accessQuestions(wizard: WizardContext): readonly Question[] {
 /** The storages of a node, or else of all nodes. Unsuitable ones come last. */
 function storageChoices({resources, type}: WizardContext, node: string | undefined): Choice[] {
   const storages = resources.storages.filter((storage) => node === undefined || storage.node === node)
-  const obstacleOf = (storage: NodeStorage): string | undefined => {
+  const whyUnsuitable = (storage: NodeStorage): string | undefined => {
     if (!storage.available) return 'not active'
     return holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
   }
 
   const choices = storages
-    .toSorted((a, b) => Number(obstacleOf(a) !== undefined) - Number(obstacleOf(b) !== undefined))
+    .toSorted((a, b) => Number(whyUnsuitable(a) !== undefined) - Number(whyUnsuitable(b) !== undefined))
     .map((storage): Choice => {
       const free = `${formatSize((storage.totalBytes ?? 0) - (storage.usedBytes ?? 0))} free, `
       // A local storage has different free space on each node.
@@ -295,7 +295,7 @@ function storageChoices({resources, type}: WizardContext, node: string | undefin
         value: storage.storage,
         text: `${storage.storage.padEnd(widest(storages.map((entry) => entry.storage)))}  ${space}${storage.shared ? 'shared' : 'local'}`,
         details: `${storage.type ?? 'unknown type'} on ${nodes.join(', ')}`,
-        obstacle: obstacleOf(storage),
+        obstacle: whyUnsuitable(storage),
       }
     })
   return distinct(choices)
@@ -306,7 +306,7 @@ function storageChoices({resources, type}: WizardContext, node: string | undefin
  * both VMs and containers, so this leaves out sizes, and a storage that holds only one kind.
  */
 export function savedDefaults(resources: ClusterResources, answers: Answers): Readonly<Record<string, string>> {
-  const node = nodeOf(resources, answers)
+  const node = chosenNode(resources, answers)
   if (node === undefined) return {}
   const chosen = resources.storages.find(
     (storage) => storage.node === node && storage.storage === first(answers, '--storage'),

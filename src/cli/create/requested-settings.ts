@@ -10,7 +10,7 @@ import {keyOption} from './access-flags.js'
 import {containerFlags, containerOptions, containerSpec} from './container-options.js'
 import {readGuestSpecs} from './description-file.js'
 import {creationFlags} from './guest-options.js'
-import {keyOf} from './options.js'
+import {fileKey} from './options.js'
 import {machineClassNamed} from './read.js'
 import {cloudInitKeys, vmFlags, vmOptions, vmSpec} from './vm-options.js'
 
@@ -50,7 +50,7 @@ export function requestedSettings(
 ): ResultAsync<NewGuestSettings[], Failure> {
   const grammar = GRAMMARS[type]
   const typed = parseArguments(args, grammar)
-  const file = valueOf(typed, 'file')
+  const file = findValue(typed, 'file')
   if (file === '') return failAsync('usage', 'missing file name after -f', {hint: 'The privileges depend on the file'})
   const specs: ResultAsync<readonly Fields[], Failure> =
     file === undefined ? okAsync([{}]) : readGuestSpecs(file, grammar.schema, runtime).map(({values}) => values)
@@ -60,7 +60,7 @@ export function requestedSettings(
     ResultAsync.combine(
       all.map((spec) => {
         const own = merge(typed.filter(isAboutGuest), settingsOfFile(spec, grammar))
-        const name = valueOf(own, 'class') ?? ''
+        const name = findValue(own, 'class') ?? ''
         const machineClass: ResultAsync<MachineClass, Failure> =
           name === '' ? okAsync({}) : machineClassNamed(environment, name)
         const others = own.filter(([flag]) => flag !== 'class')
@@ -79,7 +79,7 @@ function merge(upper: readonly Setting[], lower: readonly Setting[]): Setting[] 
   return [...upper, ...lower.filter(([flag]) => !hasSource || !SOURCES.has(flag))]
 }
 
-function valueOf(settings: readonly Setting[], name: string): string | undefined {
+function findValue(settings: readonly Setting[], name: string): string | undefined {
   return settings.find(([flag]) => flag === name)?.[1]
 }
 
@@ -112,7 +112,7 @@ function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
 function settingsOfFile({cloudInit, options, template, ...fields}: Fields, grammar: Grammar): Setting[] {
   const values: Fields = {...fields, ...(cloudInit as Fields | undefined)}
   const entries = Object.entries(grammar.options).flatMap(([flag, option]) => {
-    const value = values[keyOf(flag, option)]
+    const value = values[fileKey(flag, option)]
     // `start: false` needs no privilege, but `onBoot: false` changes the template's value.
     const isOff = value === false && (flag === 'download' || grammar.flags[flag]?.allowNo !== true)
     return isOff ? [] : [[flag, value] as const]

@@ -8,7 +8,7 @@ import {nameKey} from '../../services/guest-config/config.js'
 import type {GuestFileOptions} from './description.js'
 
 /** Converts the options given by `--set`, for which there are no separate flags. Options that identify the guest fail with `usage`. */
-export function othersOf(
+export function parseSetOptions(
   type: GuestType,
   options: Readonly<Record<string, boolean | number | string>>,
 ): Result<Record<string, string>, Failure> {

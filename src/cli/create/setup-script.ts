@@ -14,7 +14,7 @@ import {NodeRoutes} from '../node/node-routes.js'
 import {Ssh} from '../shell/ssh.js'
 
 /** Connects the script of a new container to the route of `lxc exec`. SSH never prompts. */
-export async function setupScriptOf(
+export async function connectSetupScript(
   caller: BaseCommand,
   userData: UserData,
   environment: AppEnvironment,

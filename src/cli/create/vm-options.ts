@@ -9,7 +9,7 @@ import {keyOption} from './access-flags.js'
 import {cloudInitFlags, cloudInitOptions} from './cloud-init-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
-import {asIs, count, disk, fieldsOf, flagsOf, inGroup, list, memory, only, option, text, yesNo} from './options.js'
+import {asIs, count, disk, toFileFields, toFlags, inGroup, list, memory, only, option, text, yesNo} from './options.js'
 
 const asNumber = (value: boolean | number | string) => asIs(typeof value === 'boolean' ? Number(value) : value)
 
@@ -104,7 +104,7 @@ export const vmOptions = {
 export const cloudInitKeys = {...cloudInitOptions, ...keyOption}
 
 export const vmFlags = {
-  ...flagsOf(vmOptions),
+  ...toFlags(vmOptions),
   set: textsFlag('Set any other Proxmox VE option, e.g. hotplug=disk,network; repeatable.', 'KEY=VALUE', 'HARDWARE'),
   cdrom: textsFlag('Add a CD-ROM drive with this ISO image, given like --iso; repeatable.', 'FILE|URL', 'SOURCE'),
   download: Flags.boolean({
@@ -128,9 +128,9 @@ export const vmSpec = z.strictObject({
   kind: z.optional(z.enum(['vm'])),
   name: specField.text,
   template: specField.text,
-  ...fieldsOf(vmOptions),
+  ...toFileFields(vmOptions),
   options: z.optional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]))),
-  cloudInit: z.optional(z.strictObject(fieldsOf(cloudInitKeys))),
+  cloudInit: z.optional(z.strictObject(toFileFields(cloudInitKeys))),
 })
 
 export type VmOptions = z.infer<typeof vmSpec>

@@ -21,7 +21,7 @@ import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {cloudInitValues, type CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
 import {readUserData, withUserData} from './user-data-flag.js'
-import {checkOverlap, othersOf} from './set-flag.js'
+import {checkOverlap, parseSetOptions} from './set-flag.js'
 import {checkImagePath, typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
 import type {FlagValues} from '../list-command.js'
@@ -48,7 +48,7 @@ export function mergeVmOptions(typed: VmOptions, file: VmOptions): VmOptions {
  */
 export function vmRequest(options: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
   return guestRequest('qemu', options, environment).andThen((request) =>
-    Result.combine([sourceOf(options, environment), hardwareOf(options, environment.options)]).map(
+    Result.combine([chooseSource(options, environment), parseHardware(options, environment.options)]).map(
       ([source, hardware]) => ({
         ...request,
         ...source,
@@ -60,7 +60,7 @@ export function vmRequest(options: VmOptions, environment: VmInputEnvironment): 
 }
 
 /** The only source on the command line or in the file, or else that of the machine class. */
-function sourceOf(
+function chooseSource(
   options: VmOptions,
   environment: VmInputEnvironment,
 ): Result<Pick<VmCreateRequest, 'images' | 'source'>, Failure> {
@@ -84,7 +84,7 @@ function sourceOf(
   if (template !== undefined) return ok({source: {kind: 'template', template, linked}})
 
   return unresolvedImages(chosen, environment).andThen((images) =>
-    fileSourceOf(chosen, images).map((source) => ({source, ...(images.length > 0 && {images})})),
+    parseFileSource(chosen, images).map((source) => ({source, ...(images.length > 0 && {images})})),
   )
 }
 
@@ -103,7 +103,7 @@ function checkSourceFlags(options: VmOptions, hasCdroms: boolean): Result<void, 
   return ok(undefined)
 }
 
-function fileSourceOf(
+function parseFileSource(
   {checksum, empty, image, imageStorage, iso}: VmOptions,
   images: readonly UnresolvedImage[],
 ): Result<VmSourceRequest, Failure> {
@@ -122,15 +122,15 @@ function fileSourceOf(
   })
 }
 
-function hardwareOf(options: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
+function parseHardware(options: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
   const {boot, diskFormat, disks = [], firmware, nets = [], secureBoot, serial, tpm} = options
   const none = (values: readonly string[]): boolean => values.length === 1 && values[0] === 'none'
   return Result.combine([
     none(disks) ? ok([]) : Result.combine(disks.map((spec) => parseDiskSpec(spec, 'qemu'))),
     none(nets) ? ok([]) : Result.combine(nets.map((spec) => parseNetSpec(spec, 'qemu'))),
     sentOptions(vmOptions, {osType: windowsOn(options.iso ?? ''), ...options}),
-    othersOf('qemu', {...options.options, ...set}),
-    firstNicOf(options),
+    parseSetOptions('qemu', {...options.options, ...set}),
+    parseFirstNic(options),
   ]).map(([diskSpecs, netSpecs, sent, others, firstNic]) => ({
     disks: diskSpecs,
     nets: netSpecs,
@@ -142,7 +142,7 @@ function hardwareOf(options: VmOptions, set: Readonly<Record<string, string>>): 
 }
 
 /** The settings of `--mac`, `--nic-model` and `--vlan`. Fails with `usage` for an invalid value. */
-export function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | undefined, Failure> {
+export function parseFirstNic({mac, nicModel, vlan}: VmOptions): Result<NetSpec | undefined, Failure> {
   const parts = Object.entries(defined({model: nicModel, mac, vlan}))
   return parts.length === 0 ? ok(undefined) : parseNetSpec(formatPropertyString(parts), 'qemu')
 }
@@ -182,7 +182,7 @@ export function readVmCreate(
   input: GuestCreateInput,
 ): ResultAsync<GuestBatches<VmCreateRequest>, Failure> {
   const typed = typedGuest(vmOptions, args, flags) as VmOptions
-  const fieldOf = fieldNames({'': vmOptions, 'cloudInit.': cloudInitKeys}, {...flags}, flags.file)
+  const fieldName = fieldNames({'': vmOptions, 'cloudInit.': cloudInitKeys}, {...flags}, flags.file)
   const readInputs = () =>
     ResultAsync.combine([
       readCloudInit(flags, input),
@@ -207,7 +207,7 @@ export function readVmCreate(
       const request = withNumberedNets(yield* withUserData(described, userData, flags.timeout))
       yield* checkSet(set, typed, request)
 
-      return ok({...request, minDiskBytes: IMAGE_DISK_BYTES, fieldOf})
+      return ok({...request, minDiskBytes: IMAGE_DISK_BYTES, fieldName})
     }),
   )
 }

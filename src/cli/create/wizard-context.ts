@@ -66,11 +66,13 @@ export function loadWizardContext(
         async bridges(chosen) {
           const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
           const nodes = chosen === undefined ? online : [chosen]
-          const lists = await Promise.all(nodes.map((node) => listOf(pve.repository(NodeRepository).bridges(node))))
+          const lists = await Promise.all(
+            nodes.map((node) => listOrEmpty(pve.repository(NodeRepository).bridges(node))),
+          )
           return lists.flat()
         },
         async files() {
-          const found = await listOf(
+          const found = await listOrEmpty(
             pve
               .service(VolumeFileService)
               .list(content, {})
@@ -88,7 +90,7 @@ export function loadWizardContext(
         },
         async catalog() {
           if (type === 'qemu') {
-            const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalog(images)))
+            const known = await listOrEmpty(loadConfiguration(environment).map(({images = {}}) => imageCatalog(images)))
             return known.map(({name, title}) => ({value: name, text: name, details: title}))
           }
 
@@ -101,12 +103,12 @@ export function loadWizardContext(
     })
 }
 
-async function listOf<T>(read: ResultAsync<T[], Failure>): Promise<T[]> {
+async function listOrEmpty<T>(read: ResultAsync<T[], Failure>): Promise<T[]> {
   return (await read.orElse(() => okAsync<T[], Failure>([]))).unwrapOr([])
 }
 
 /** Summary of the cluster: `3 nodes, 10 guests, 12.5 GiB of 112 GiB of memory in use`. */
-export function overviewOf({guests, nodes}: ClusterResources): string {
+export function summarizeCluster({guests, nodes}: ClusterResources): string {
   const sum = (key: 'memoryBytes' | 'memoryUsedBytes') => nodes.reduce((all, node) => all + (node[key] ?? 0), 0)
   const memory = `${formatSize(sum('memoryUsedBytes'))} of ${formatSize(sum('memoryBytes'))} of memory in use`
   return `${counted(nodes.length, 'node')}, ${counted(guests.filter(({template}) => !template).length, 'guest')}, ${memory}`

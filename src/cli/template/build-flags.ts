@@ -13,9 +13,9 @@ import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {numberedNets, parseNetSpec} from '../../domain/device/net-spec.js'
 import type {TemplateBoot} from '../../services/template/boot.js'
 import {cloudInitOptions} from '../create/cloud-init-flags.js'
-import {flagsOf, inGroup, typedOptions} from '../create/options.js'
+import {toFlags, inGroup, typedOptions} from '../create/options.js'
 import {readUserData} from '../create/user-data-flag.js'
-import {firstNicOf} from '../create/vm.js'
+import {parseFirstNic} from '../create/vm.js'
 import type {Runtime} from '../process/runtime.js'
 import {localBuilder} from './builder.js'
 import {readSshKeys} from '../process/ssh-keys.js'
@@ -56,7 +56,7 @@ export const templateBootFlags = {
   bridge: text('Bridge of the network interface.', 'BRIDGE', 'NETWORK'),
   vlan: text('VLAN tag of the network interface.', 'TAG', 'NETWORK'),
   net: texts('Define a network interface, e.g. bridge=vmbr0,vlan=20,mtu=1400; repeatable.', 'NET', 'NETWORK'),
-  ...flagsOf(addressOptions),
+  ...toFlags(addressOptions),
 }
 
 type BootFlags = FlagValues<typeof templateBootFlags> & WaitFlagValues
@@ -122,7 +122,7 @@ export function readTemplateBoot(flags: BootFlags): Result<TemplateBoot | undefi
 function readNics({net = [], vlan}: BootFlags): Result<Pick<VmHardware, 'firstNic' | 'nets'>, Failure> {
   return safeTry(function* () {
     const nets = yield* Result.combine(net.map((spec) => parseNetSpec(spec, 'qemu')))
-    return ok({nets: numberedNets(nets), ...defined({firstNic: yield* firstNicOf({vlan})})})
+    return ok({nets: numberedNets(nets), ...defined({firstNic: yield* parseFirstNic({vlan})})})
   })
 }
 

@@ -99,7 +99,7 @@ function sourceObstacle({config, source}: CloneFacts, {nodes}: ClusterResources)
     })
   }
 
-  const path = disksOf(source, config).find(({storage, volume}) => storage === undefined && /^\//.test(volume))
+  const path = parseDisks(source, config).find(({storage, volume}) => storage === undefined && /^\//.test(volume))
   return path === undefined
     ? undefined
     : refused(
@@ -168,7 +168,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
   if (!away) return undefined
   // A container's disks may be copied to shared storage during the clone; a VM's must already be on shared storage.
   if (source.type === 'lxc' && storage !== undefined) return undefined
-  const local = disksOf(source, config).find(
+  const local = parseDisks(source, config).find(
     (disk) => disk.storage !== undefined && !seen(source.node, disk.storage)?.shared,
   )
   if (local !== undefined) {
@@ -182,7 +182,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
     )
   }
 
-  const missing = disksOf(source, config).find(
+  const missing = parseDisks(source, config).find(
     (disk) => disk.storage !== undefined && seen(target, disk.storage) === undefined,
   )
   return missing === undefined || storage !== undefined
@@ -197,7 +197,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
       )
 }
 
-function disksOf({type}: Guest, config: Readonly<Record<string, unknown>>): DiskLine[] {
+function parseDisks({type}: Guest, config: Readonly<Record<string, unknown>>): DiskLine[] {
   return Object.entries(config).flatMap(([key, value]) =>
     isDiskKey(type, key) && !key.startsWith('unused') && typeof value === 'string' ? [readDisk(type, key, value)] : [],
   )

@@ -61,7 +61,7 @@ export function containerCloneOptions(
     ...plainOptions(setup.options, creation),
     ...nics.value,
     ...Object.fromEntries(mounts.map((spec, index) => [mountKeys.value[index] ?? '', diskValue(spec, storage)])),
-    ...featuresOf(setup, config),
+    ...mergeFeatures(setup, config),
   })
 }
 
@@ -88,7 +88,7 @@ function changedNics(
       }
 
       const before = netOptions('lxc', String(inherited ?? `name=${freeName(names)}`))
-      if (key === 'net0' || inherited === undefined) before.set('bridge', bridge ?? bridgeOf(config))
+      if (key === 'net0' || inherited === undefined) before.set('bridge', bridge ?? inheritedBridge(config))
       values[key] = yield* changedNic(before, net)
     }
 
@@ -109,7 +109,7 @@ function changedNic(before: NetSpec, net: NetSpec): Result<string, Failure> {
   return checkGateways(changed, `network "${netValue(net, 'lxc')}"`).map((read) => netValue(read, 'lxc'))
 }
 
-function featuresOf({features, nesting}: ContainerSetup, config: Config): {features?: string} {
+function mergeFeatures({features, nesting}: ContainerSetup, config: Config): {features?: string} {
   if (features.length === 0 && nesting === undefined) return {}
   const own = nesting === undefined ? [] : [`nesting=${Number(nesting)}`]
   const all = new Map([
@@ -119,7 +119,7 @@ function featuresOf({features, nesting}: ContainerSetup, config: Config): {featu
   return {features: formatPropertyString(all)}
 }
 
-function bridgeOf(config: Config): string {
+function inheritedBridge(config: Config): string {
   return netOptions('lxc', String(config['net0'] ?? '')).get('bridge') ?? 'vmbr0'
 }
 

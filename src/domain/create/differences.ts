@@ -141,9 +141,12 @@ function withBootDevices(requested: string, config: Config): string {
     parsePropertyString(String(config['boot'] ?? ''))
       .get('order')
       ?.split(';') ?? []
-  const kindOf = (key: string): string =>
+  const deviceKind = (key: string): string =>
     isDiskKey('qemu', key) ? readDisk('qemu', key, String(config[key])).kind : key.replace(/\d+$/, '')
-  return requested.replaceAll(/\b(?:disk|cdrom|net)\b/g, (kind) => order.find((key) => kindOf(key) === kind) ?? kind)
+  return requested.replaceAll(
+    /\b(?:disk|cdrom|net)\b/g,
+    (kind) => order.find((key) => deviceKind(key) === kind) ?? kind,
+  )
 }
 
 function satisfies(type: GuestType, key: string, wanted: ConfigValue, actual: ConfigValue | undefined): boolean {

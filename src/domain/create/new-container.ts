@@ -29,7 +29,7 @@ interface NewContainerInput {
 type Disks = Pick<NewContainerInput, 'creation' | 'setup'>
 
 /** All disks to create, the root file system first. */
-function disksOf({creation, setup}: Disks): readonly DiskSpec[] {
+function plannedDisks({creation, setup}: Disks): readonly DiskSpec[] {
   const {mounts, rootDisk} = setup
   const sizeBytes = creation.diskBytes ?? DEFAULT_DISK_BYTES
   return [rootDisk ?? {source: {kind: 'new', sizeBytes}, options: new Map<string, string>()}, ...mounts]
@@ -37,12 +37,12 @@ function disksOf({creation, setup}: Disks): readonly DiskSpec[] {
 
 /** True if the spec of a new volume names no storage. */
 export function needsDefaultStorage(disks: Disks): boolean {
-  return disksOf(disks).some((spec) => spec.source.kind === 'new' && spec.storage === undefined)
+  return plannedDisks(disks).some((spec) => spec.source.kind === 'new' && spec.storage === undefined)
 }
 
 /** The space that the container needs on each storage. */
 export function containerStorageNeeds({storage, ...disks}: Disks & {readonly storage: string}): StorageNeed[] {
-  return disksOf(disks)
+  return plannedDisks(disks)
     .filter((spec) => !isBindMount(spec))
     .map((spec) => ({
       storage: spec.source.kind === 'volume' ? (spec.source.volume.split(':')[0] ?? '') : (spec.storage ?? storage),
@@ -52,7 +52,7 @@ export function containerStorageNeeds({storage, ...disks}: Disks & {readonly sto
 }
 
 /** Returns the NICs in the order net0, net1, …: the fully specified NICs, or a single NIC that uses DHCP by default. */
-function netsOf({creation, setup}: Disks): NetSpec[] {
+function plannedNics({creation, setup}: Disks): NetSpec[] {
   const {net, nets, netless} = setup
   if (netless === true) return []
   const silent = !net.has('ip') && !net.has('ip6')
@@ -63,7 +63,7 @@ function netsOf({creation, setup}: Disks): NetSpec[] {
 
 /** The bridges of the container's NICs. */
 export function containerBridges(parts: Disks): string[] {
-  return netsOf(parts).flatMap((net) => net.get('bridge') ?? [])
+  return plannedNics(parts).flatMap((net) => net.get('bridge') ?? [])
 }
 
 /** All parameters of `POST /nodes/{node}/lxc` except the VMID (docs/proxmox/guests.md, "Creating a container"). */
@@ -77,11 +77,14 @@ export function newContainerOptions({
 }: NewContainerInput): GuestOptions {
   const {features, nesting, privileged = false, sshKeys = []} = setup
   const all = [...((nesting ?? !privileged) ? ['nesting=1'] : []), ...features]
-  const disks = disksOf({creation, setup}).map((spec, index) => [
+  const disks = plannedDisks({creation, setup}).map((spec, index) => [
     index === 0 ? 'rootfs' : (spec.slot ?? `mp${index - 1}`),
     diskValue(spec, storage),
   ])
-  const nets = netsOf({creation, setup}).map((net, index) => [net.get('slot') ?? `net${index}`, netValue(net, 'lxc')])
+  const nets = plannedNics({creation, setup}).map((net, index) => [
+    net.get('slot') ?? `net${index}`,
+    netValue(net, 'lxc'),
+  ])
   return {
     ostemplate: volume,
     hostname: name,

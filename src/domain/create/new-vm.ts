@@ -17,7 +17,7 @@ import {
   DEFAULT_MACHINE,
   DEFAULT_OS,
   DEFAULT_SCSI_CONTROLLER,
-  flavourOf,
+  hardwareDefaults,
   type VmHardware,
 } from './vm-hardware.js'
 
@@ -49,7 +49,7 @@ export interface NewVmInput {
 type StorageQuestion = Pick<NewVmInput, 'cloudInit' | 'creation' | 'hardware' | 'source'>
 
 /** The disks of the VM, with the requested format. */
-function disksOf(vm: StorageQuestion): DiskSpec[] {
+function plannedDisks(vm: StorageQuestion): DiskSpec[] {
   const {diskFormat} = vm.hardware
   return requestedDisks(vm).map((disk) =>
     diskFormat === undefined || disk.source.kind === 'volume'
@@ -64,7 +64,7 @@ function requestedDisks({creation, hardware, source}: StorageQuestion): DiskSpec
   const usual = new Map([
     ['discard', 'on'],
     ['ssd', '1'],
-    ...(flavourOf(hardware).bus === 'scsi' &&
+    ...(hardwareDefaults(hardware).bus === 'scsi' &&
     (hardware.options['scsihw'] ?? DEFAULT_SCSI_CONTROLLER) === DEFAULT_SCSI_CONTROLLER
       ? ([['iothread', '1']] as const)
       : []),
@@ -72,33 +72,37 @@ function requestedDisks({creation, hardware, source}: StorageQuestion): DiskSpec
   if (source.kind === 'image')
     return [{source: {kind: 'import', from: source.from}, options: usual, ...hardware.imageDisk}, ...disks]
   if (disks.length > 0 || diskless === true) return [...disks]
-  return [{source: {kind: 'new', sizeBytes: creation.diskBytes ?? flavourOf(hardware).diskBytes}, options: usual}]
+  return [
+    {source: {kind: 'new', sizeBytes: creation.diskBytes ?? hardwareDefaults(hardware).diskBytes}, options: usual},
+  ]
 }
 
-function firmwareOf(hardware: VmHardware): {readonly uefi: boolean; readonly tpm: boolean} {
-  const flavour = flavourOf(hardware)
-  return {uefi: (hardware.firmware ?? flavour.firmware) === 'uefi', tpm: hardware.tpm ?? flavour.tpm}
+function chooseFirmware(hardware: VmHardware): {readonly uefi: boolean; readonly tpm: boolean} {
+  const osDefaults = hardwareDefaults(hardware)
+  return {uefi: (hardware.firmware ?? osDefaults.firmware) === 'uefi', tpm: hardware.tpm ?? osDefaults.tpm}
 }
 
 /** The requested NICs, or the default one. */
-function netsOf({hardware: {firstNic = new Map(), nets, netless}}: Pick<NewVmInput, 'hardware'>): readonly NetSpec[] {
+function plannedNics({
+  hardware: {firstNic = new Map(), nets, netless},
+}: Pick<NewVmInput, 'hardware'>): readonly NetSpec[] {
   const [first = [], ...others] = nets
   return netless === true ? [] : [new Map([...first, ...firstNic]), ...others]
 }
 
 /** The bridges of the VM's NICs. */
 export function newVmBridges(vm: Pick<NewVmInput, 'creation' | 'hardware'>): string[] {
-  return netsOf(vm).map((net) => net.get('bridge') ?? vm.creation.bridge ?? DEFAULT_BRIDGE)
+  return plannedNics(vm).map((net) => net.get('bridge') ?? vm.creation.bridge ?? DEFAULT_BRIDGE)
 }
 
 /** True if the storage of a new volume is not known yet. */
 export function needsStorage(vm: StorageQuestion): boolean {
-  const {tpm, uefi} = firmwareOf(vm.hardware)
+  const {tpm, uefi} = chooseFirmware(vm.hardware)
   return (
     uefi ||
     tpm ||
     Object.keys(vm.cloudInit).length > 0 ||
-    disksOf(vm).some(({source, storage}) => source.kind !== 'volume' && storage === undefined)
+    plannedDisks(vm).some(({source, storage}) => source.kind !== 'volume' && storage === undefined)
   )
 }
 
@@ -109,23 +113,23 @@ export function needsStorage(vm: StorageQuestion): boolean {
 export function storageNeeds(
   vm: Pick<NewVmInput, 'storage'> & StorageQuestion & {readonly sizes: ReadonlyMap<string, number>},
 ): StorageNeed[] {
-  const {tpm, uefi} = firmwareOf(vm.hardware)
+  const {tpm, uefi} = chooseFirmware(vm.hardware)
   const small = Number(uefi) + Number(tpm) + Number(Object.keys(vm.cloudInit).length > 0)
-  const needs = disksOf(vm).flatMap(({source, storage = vm.storage}, index): StorageNeed[] => {
-    if (source.kind === 'volume') return [needOf(source.volume)]
+  const needs = plannedDisks(vm).flatMap(({source, storage = vm.storage}, index): StorageNeed[] => {
+    if (source.kind === 'volume') return [storageNeedFor(source.volume)]
     if (source.kind === 'new') return [{storage, content: 'images', bytes: source.sizeBytes}]
     const grown = vm.source.kind === 'image' && index === 0 ? vm.creation.diskBytes : undefined
     const bytes = Math.max(vm.sizes.get(source.from) ?? 0, grown ?? 0)
-    return [{storage, content: 'images', bytes}, ...(source.from.startsWith('/') ? [] : [needOf(source.from)])]
+    return [{storage, content: 'images', bytes}, ...(source.from.startsWith('/') ? [] : [storageNeedFor(source.from)])]
   })
   return [
     ...needs,
-    ...(vm.source.kind === 'iso' ? [needOf(vm.source.volume)] : []),
+    ...(vm.source.kind === 'iso' ? [storageNeedFor(vm.source.volume)] : []),
     ...(small > 0 ? [{storage: vm.storage, content: 'images' as const, bytes: small * SMALL_BYTES}] : []),
   ]
 }
 
-function needOf(volume: string): StorageNeed {
+function storageNeedFor(volume: string): StorageNeed {
   const [storage = '', name = ''] = volume.split(':')
   if (name.startsWith('iso/')) return {storage, content: 'iso'}
   if (name.startsWith('import/')) return {storage, content: 'import'}
@@ -138,8 +142,8 @@ function needOf(volume: string): StorageNeed {
  */
 export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   const {cloudInit, creation, hardware, name, source, storage} = vm
-  const flavour = flavourOf(hardware)
-  const {tpm, uefi} = firmwareOf(hardware)
+  const osDefaults = hardwareDefaults(hardware)
+  const {tpm, uefi} = chooseFirmware(hardware)
   const isWindows = String(hardware.options['ostype']).startsWith('w')
   const keys = new Set(Object.keys(hardware.options))
   const devices: Record<string, string> = {}
@@ -148,7 +152,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
     for (const key of Object.keys(more)) keys.add(key)
   }
 
-  const disks = placeDisks(disksOf(vm), keys, flavour.bus, storage)
+  const disks = placeDisks(plannedDisks(vm), keys, osDefaults.bus, storage)
   if (disks.isErr()) return err(disks.error)
   add(Object.fromEntries(disks.value))
   const installers = source.kind === 'iso' ? [source.volume, hardware.drivers] : []
@@ -167,7 +171,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
     add({[slot.value]: `${storage}:cloudinit`})
   }
 
-  const placed = placeNets(netsOf(vm), keys, {bridge: creation.bridge ?? DEFAULT_BRIDGE, model: flavour.nic})
+  const placed = placeNets(plannedNics(vm), keys, {bridge: creation.bridge ?? DEFAULT_BRIDGE, model: osDefaults.nic})
   if (placed.isErr()) return err(placed.error)
   add(Object.fromEntries(placed.value))
 
@@ -179,7 +183,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
     ...plainOptions(withDefaults(vm), {
       ...creation,
       cores: creation.cores ?? DEFAULT_CORES,
-      memoryBytes: creation.memoryBytes ?? flavour.memoryBytes,
+      memoryBytes: creation.memoryBytes ?? osDefaults.memoryBytes,
     }),
     ...devices,
     ...(uefi && {bios: 'ovmf'}),
@@ -207,7 +211,7 @@ function defaultBootOrder(source: NewVmSource, {cdrom, disk, net}: Record<string
 /** Combines the requested options with the defaults of a new VM. Cloud images expect a serial console. */
 function withDefaults({hardware, knowsCpu, source}: NewVmInput): GuestOptions {
   const isImage = source.kind === 'image'
-  const serial = hardware.serial ?? (isImage && flavourOf(hardware).nic === 'virtio')
+  const serial = hardware.serial ?? (isImage && hardwareDefaults(hardware).nic === 'virtio')
   return {
     ostype: DEFAULT_OS,
     machine: DEFAULT_MACHINE,

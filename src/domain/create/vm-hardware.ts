@@ -41,7 +41,7 @@ export interface VmHardware {
 }
 
 /** Default hardware of a new VM, which depends on its operating system. */
-interface Flavour {
+interface HardwareDefaults {
   readonly bus: 'sata' | 'scsi'
   readonly nic: string
   readonly firmware: 'bios' | 'uefi'
@@ -50,7 +50,7 @@ interface Flavour {
   readonly diskBytes: number
 }
 
-const PLAIN: Flavour = {
+const PLAIN: HardwareDefaults = {
   bus: 'sata',
   nic: 'e1000',
   firmware: 'bios',
@@ -59,26 +59,26 @@ const PLAIN: Flavour = {
   diskBytes: 32 * GIB,
 }
 const VIRTIO = {bus: 'scsi', nic: 'virtio'} as const
-const WINDOWS: Flavour = {...PLAIN, memoryBytes: 4 * GIB, diskBytes: 64 * GIB}
+const WINDOWS: HardwareDefaults = {...PLAIN, memoryBytes: 4 * GIB, diskBytes: 64 * GIB}
 
 /**
  * Linux includes VirtIO drivers. Other systems get devices that they have drivers for, and Windows 11 the firmware and TPM that
  * its setup requires.
  */
-const FLAVOURS = dictionary<Flavour>({
+const DEFAULTS_BY_OS = dictionary<HardwareDefaults>({
   l24: {...PLAIN, ...VIRTIO},
   l26: {...PLAIN, ...VIRTIO},
   win10: WINDOWS,
   win11: {...WINDOWS, firmware: 'uefi', tpm: true},
 })
 
-export function flavourOf({
+export function hardwareDefaults({
   cdroms = [],
   drivers,
   options,
-}: Pick<VmHardware, 'cdroms' | 'drivers' | 'options'>): Flavour {
-  const flavour = FLAVOURS[String(options['ostype'] ?? DEFAULT_OS)] ?? PLAIN
-  return drivers !== undefined || cdroms.some(isDriverDisc) ? {...flavour, ...VIRTIO} : flavour
+}: Pick<VmHardware, 'cdroms' | 'drivers' | 'options'>): HardwareDefaults {
+  const osDefaults = DEFAULTS_BY_OS[String(options['ostype'] ?? DEFAULT_OS)] ?? PLAIN
+  return drivers !== undefined || cdroms.some(isDriverDisc) ? {...osDefaults, ...VIRTIO} : osDefaults
 }
 
 /** The ISO image with the VirtIO drivers for Windows. */
@@ -132,7 +132,7 @@ export function checkHardware(hardware: VmHardware, {memoryBytes}: CreationDefau
     )
   }
 
-  return secureBoot !== undefined && (firmware ?? flavourOf(hardware).firmware) !== 'uefi'
+  return secureBoot !== undefined && (firmware ?? hardwareDefaults(hardware).firmware) !== 'uefi'
     ? wrong('secure-boot', '--secure-boot needs UEFI', 'Add --firmware uefi, or leave --secure-boot out')
     : ok(undefined)
 }

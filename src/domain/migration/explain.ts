@@ -37,7 +37,7 @@ export function explainGuest(
       continue
     }
 
-    const memory = board.memoryOf(number)
+    const memory = board.totalMemory(number)
     candidates.push({
       node,
       ...(memory !== undefined && {

@@ -250,7 +250,7 @@ export function memoryPlan(
   peak: readonly number[],
 ): NodeMemoryPlan[] {
   return board.nodes.map((node, number) => {
-    const memoryBytes = board.memoryOf(number)
+    const memoryBytes = board.totalMemory(number)
     const ceiling = board.ceiling(number)
     return {
       node,

@@ -3,7 +3,7 @@ import {migrationBlocker, copiedDisks, PlaceIndex, reachObstacle, type Placement
 import {haPreference} from './ha-rules.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
-import {freeShare, similarGuestsOf, scoreOf, type Score} from './score.js'
+import {freeShare, findSimilarGuests, calculateScore, type Score} from './score.js'
 import {formatSize} from '../text/size.js'
 
 /** Guests that move together: those that positive resource affinities tie to each other, or a single guest. */
@@ -107,7 +107,7 @@ export class ClusterCapacity {
     return (this.#ceiling[node] ?? Number.NEGATIVE_INFINITY) - this.load(node)
   }
 
-  memoryOf(node: number): number | undefined {
+  totalMemory(node: number): number | undefined {
     return this.index.node(this.nodes[node] ?? '')?.memoryBytes
   }
 
@@ -247,13 +247,13 @@ export class ClusterCapacity {
     const [guest] = unit.guests as [PlacementGuest]
     const name = this.nodes[node] ?? ''
     const {cpus, cpuUsage} = this.index.node(name) ?? {}
-    const memory = this.memoryOf(node)
+    const memory = this.totalMemory(node)
     const here = this.#where.get(guest.vmid) === node
     const more = here ? 0 : unit.memoryBytes
     const busy = here ? 0 : unit.guests.reduce((sum, guest) => sum + (guest.cpus ?? 0) * (guest.cpuUsage ?? 0), 0)
     const likes = this.#likes(guest)
     const preference = guest.ha === undefined ? undefined : haPreference(guest.vmid, name, this.index.facts.rules)
-    return scoreOf({
+    return calculateScore({
       ...(memory !== undefined && {memory: freeShare(this.load(node) + more, memory)}),
       ...(cpus !== undefined && cpuUsage !== undefined && {cpu: freeShare(cpuUsage * cpus + busy, cpus)}),
       ...(likes !== undefined && {
@@ -271,7 +271,7 @@ export class ClusterCapacity {
     if (!this.#likesOf.has(guest.vmid)) {
       this.#likesOf.set(
         guest.vmid,
-        similarGuestsOf(guest, this.guests)?.guests.map(({vmid}) => vmid),
+        findSimilarGuests(guest, this.guests)?.guests.map(({vmid}) => vmid),
       )
     }
 

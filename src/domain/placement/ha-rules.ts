@@ -72,7 +72,7 @@ export function unknownRuleOf(vmid: number, {unknown = []}: HaRules): string | u
 }
 
 /** The node affinity of a guest. Proxmox VE allows at most one. */
-export function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
+export function findNodeAffinity(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
   return nodeAffinities.find(({vmids}) => vmids.has(vmid))
 }
 
@@ -90,7 +90,7 @@ export function haObstacle(
 ): string | undefined {
   const unknown = unknownRuleOf(vmid, rules)
   if (unknown !== undefined) return `cannot tell which nodes HA rule ${unknown} allows`
-  const rule = nodeAffinityOf(vmid, rules)
+  const rule = findNodeAffinity(vmid, rules)
   if (rule === undefined) return undefined
   const names = [...rule.nodes.keys()].sort(naturalOrder)
   if (rule.strict && !rule.nodes.has(node)) return `HA rule ${rule.name} keeps it on ${names.join(', ')}`
@@ -104,7 +104,7 @@ export function haObstacle(
 
 /** How much the guest's HA rule prefers a node, 0..1, from the rank of its priority; undefined without a rule. */
 export function haPreference(vmid: number, node: string, rules: HaRules): number | undefined {
-  const rule = nodeAffinityOf(vmid, rules)
+  const rule = findNodeAffinity(vmid, rules)
   if (rule === undefined) return undefined
   const own = rule.nodes.get(node)
   if (own === undefined) return 0

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import type {DiskNeed, PlacementFacts, PlacementGuest} from './facts.js'
-import {nodeAffinityOf} from './ha-rules.js'
+import {findNodeAffinity} from './ha-rules.js'
 import {isReplicated, PlaceIndex} from './reach.js'
 
 type HaCandidate = Pick<PlacementGuest, 'node' | 'replicaNodes' | 'vmid'>
@@ -43,7 +43,7 @@ export function strandingRisk(
 /** The nodes that HA chooses from if the guest's node fails. Offline nodes count, because they may be back by then. */
 function recoveryNodes(guest: HaCandidate, {nodes, rules}: PlacementFacts): string[] {
   const others = nodes.map(({node}) => node).filter((node) => node !== guest.node)
-  const rule = nodeAffinityOf(guest.vmid, rules)
+  const rule = findNodeAffinity(guest.vmid, rules)
   const preferred = others.filter((node) => rule?.nodes.has(node) === true)
   return (rule?.strict === true || preferred.length > 0 ? preferred : others).toSorted()
 }

@@ -6,7 +6,7 @@ import {PLACEMENT_POLICY} from './reach.js'
 import {NO_HA_RULES} from './ha-rules.js'
 import {ClusterCapacity} from './capacity.js'
 import type {PlacementGuest} from './facts.js'
-import {similarGuestsOf, nameGroup, type ScorePart} from './score.js'
+import {findSimilarGuests, nameGroup, type ScorePart} from './score.js'
 import {holdsDisksOf} from '../storage/storage.js'
 import {freeVmid, type VmidSpan} from '../guest/vmid.js'
 
@@ -95,7 +95,7 @@ function sourceFor(node: string, requirements: CloneRequirements, resources: Clu
   const home = [...new Set(requirements.copies.map((copy) => copy.node))].join(', ')
   if (reachable.length === 0) return `the template is on ${home}, which is offline`
   // Cloning to another node needs a shared storage.
-  const type = typeOf(requirements)
+  const type = cloneType(requirements)
   const shared = (on: string) =>
     new Set(
       resources.storages
@@ -107,7 +107,7 @@ function sourceFor(node: string, requirements: CloneRequirements, resources: Clu
   return source ?? `no copy of the template on this node, and no shared disk storage with ${home}`
 }
 
-function typeOf({copies}: CloneRequirements): GuestType {
+function cloneType({copies}: CloneRequirements): GuestType {
   return copies[0]?.type ?? 'qemu'
 }
 
@@ -127,8 +127,8 @@ function evaluateCloneNode(
   const target = resources.storages.find((s) => s.node === node && s.storage === storage)
   if (target === undefined) return `storage ${storage} not available`
   if (!target.available) return `storage ${storage} not active`
-  if (!holdsDisksOf(target, typeOf(requirements)))
-    return `storage ${storage} does not allow ${typeOf(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
+  if (!holdsDisksOf(target, cloneType(requirements)))
+    return `storage ${storage} does not allow ${cloneType(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
   if (source.node !== node && !target.shared)
     return `the template is on ${source.node}, which does not share storage ${storage}`
   const format = requirements.format ?? (source.type === 'qemu' ? defaultDiskFormat(target.type) : undefined)
@@ -156,7 +156,7 @@ export function rankNodes<Extra extends object>(
 
   const newcomer: PlacementGuest = {...NEW_GUEST, tags, ...defined({name, memoryBytes})}
   const unit = capacity.unit([newcomer])
-  const similar = similarGuestsOf(newcomer, resources.guests)
+  const similar = findSimilarGuests(newcomer, resources.guests)
   const used = new Set(resources.guests.map(({vmid}) => vmid))
 
   const candidates: (Extra & NodeCandidate)[] = []
@@ -174,7 +174,7 @@ export function rankNodes<Extra extends object>(
       continue
     }
 
-    const total = capacity.memoryOf(number)
+    const total = capacity.totalMemory(number)
     // A node without usage values comes last.
     const isUsageUnknown = capacity.ceiling(number) === undefined
     const lack = isUsageUnknown ? undefined : capacity.obstacle(unit, number)
@@ -221,7 +221,7 @@ const NEW_GUEST = {
   needs: {disks: [], bridges: [], devices: [], pins: []},
 } as const satisfies PlacementGuest
 
-type SimilarGuests = ReturnType<typeof similarGuestsOf<Guest>>
+type SimilarGuests = ReturnType<typeof findSimilarGuests<Guest>>
 
 /** Why a guest cannot run on a node because a similar one is already there. */
 function spreadObstacle(node: string, {name, spread}: NodeRequirements, similar: SimilarGuests): string | undefined {

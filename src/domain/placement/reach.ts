@@ -170,7 +170,7 @@ export function reachObstacle(
   if (out !== undefined) return out
   if (leaving?.has(node) === true) return 'its guests are being moved away'
   if (guest.node !== node) {
-    const lack = lackOf(guest, targetNode, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
+    const lack = findUnmetNeed(guest, targetNode, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
     if (lack !== undefined) return lack
   }
 
@@ -179,7 +179,7 @@ export function reachObstacle(
     : haObstacle(guest.vmid, guest.ha.failback, node, index.facts.rules, index.usable)
 }
 
-function lackOf(
+function findUnmetNeed(
   guest: PlacementGuest,
   {bridges, mappings, node}: PlacementNode,
   index: PlaceIndex,

@@ -27,7 +27,10 @@ export interface Score {
 }
 
 /** Calculates the total score; unknown values are ignored. */
-export function scoreOf(values: Readonly<Partial<Record<ScorePartName, number>>>, weights = SCORE_WEIGHTS): Score {
+export function calculateScore(
+  values: Readonly<Partial<Record<ScorePartName, number>>>,
+  weights = SCORE_WEIGHTS,
+): Score {
   const parts: ScorePart[] = []
   let score = 0
   for (const part of ['memory', 'spread', 'affinity', 'cpu', 'stay'] as const) {
@@ -57,7 +60,7 @@ type Named = Pick<Guest, 'name' | 'node' | 'tags' | 'template' | 'vmid'>
  * Returns the guests that are similar to a guest: those in the same name group, or else those with a common tag.
  * @param guest `vmid` is 0 for a new guest
  */
-export function similarGuestsOf<G extends Named>(
+export function findSimilarGuests<G extends Named>(
   guest: {readonly name?: string | undefined; readonly tags?: readonly string[]; readonly vmid: number},
   guests: readonly G[],
 ): {readonly group: string; readonly guests: readonly G[]} | undefined {

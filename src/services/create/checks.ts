@@ -123,7 +123,7 @@ function checkStorages<R extends GuestCreateRequest>(
     if (unknown !== undefined) return err(unknown)
   }
 
-  const template = kind.templateOf?.(request, resources)
+  const template = kind.templateToClone?.(request, resources)
   const needsDefault = template === undefined ? kind.needsDefaultStorage(request) : !template.linked
   if (requested.length > 0 || !needsDefault) return ok(undefined)
   // A missing default storage is only a problem if it affects all possible nodes.
@@ -158,7 +158,7 @@ export function checkParameters(
   }
 
   const planned = {type, existing: creation.kind === 'clone', options: parameters}
-  return new ResultAsync(pve.service(OptionCheck).check(planned, request.fieldOf)).map((warnings) =>
+  return new ResultAsync(pve.service(OptionCheck).check(planned, request.fieldName)).map((warnings) =>
     placed.map((member) => ({...member, warnings: [...member.warnings, ...warnings]})),
   )
 }

@@ -117,7 +117,7 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
       description,
       format,
       snapshot,
-      configOf: () => okAsync(config),
+      readConfig: () => okAsync(config),
       options: () => ok({}),
       storages: () => [],
     })
@@ -128,7 +128,7 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
     const commands = nativeCommands(guest)
     return ok(
       makePlan({
-        preview: {...factsOf(request, original, guest, guest.firstVmid), commands},
+        preview: {...previewClone(request, original, guest, guest.firstVmid), commands},
         warnings: guest.warnings,
         commands,
         apply: (options) => clone(pve, request, original, guest, options),
@@ -147,7 +147,7 @@ function clone(
   return safeTry(async function* () {
     yield* checkNoWait(guest, options)
     const pending = yield* cloneOrCreate(pve, guest, options)
-    const facts = (vmid: number) => ({...factsOf(request, original, pending.guest, vmid), changed: true as const})
+    const facts = (vmid: number) => ({...previewClone(request, original, pending.guest, vmid), changed: true as const})
     if (options.detach === true) return ok({...facts(pending.running.vmid), upid: pending.running.upid})
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
@@ -203,7 +203,7 @@ function creationRequest(request: GuestCloneRequest, original: Guest, {nodes}: C
   }
 }
 
-function factsOf(
+function previewClone(
   {linked, snapshot, target}: GuestCloneRequest,
   original: Guest,
   {name, node, placement, type, warnings}: PlacedGuest,

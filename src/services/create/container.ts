@@ -35,7 +35,7 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
     const newDisks = compact([rootDisk, ...mounts]).filter((disk) => disk.source.kind !== 'volume')
     return compact([...newDisks.map((disk) => disk.storage), templateStorage])
   },
-  templateOf,
+  templateToClone,
   findFiles: findContainerFile,
   needsDefaultStorage: ({layers, setup}) => needsDefaultStorage({creation: creationOn(undefined, layers), setup}),
   remainingSteps: ({setup}) => laterRootSteps(containerRootOptions(setup), applicationSteps(setup.options)),
@@ -43,7 +43,7 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
 }
 
 /** The exact name or VMID of a template selects cloning. Any other name is the start of a template file's name. */
-function templateOf(
+function templateToClone(
   {layers, password, setup, source}: ContainerCreateRequest,
   {guests}: ClusterResources,
 ): TemplateClone | undefined {

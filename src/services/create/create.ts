@@ -29,7 +29,7 @@ import {findTemplateSource} from './from-template.js'
 import type {CreationSource, GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
 import {NameClaim} from './name-claim.js'
 import {nativeCommands} from './native.js'
-import {createdReport, laterSteps, previewOf, type CreatedGuest, type GuestPreview} from './report.js'
+import {createdReport, laterSteps, previewGuest, type CreatedGuest, type GuestPreview} from './report.js'
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {cloneTask, createTask, NewGuestService, type CreationTask, type RunningCreation} from './submit.js'
 import {planRootOptions} from './root-options.js'
@@ -118,7 +118,7 @@ function createGuest(pve: Pve, guest: NumberedGuest, options: ApplyOptions): Res
 
 function makeGuestPlan(pve: Pve, guest: NumberedGuest): GuestCreatePlan {
   const plan = makePlan({
-    preview: previewOf(guest),
+    preview: previewGuest(guest),
     warnings: guest.warnings,
     commands: nativeCommands(guest),
     apply: (options) => createGuest(pve, guest, options),
@@ -150,7 +150,7 @@ function findSource<R extends GuestCreateRequest>(
   request: R,
   resources: ClusterResources,
 ): ResultAsync<CreationSource, Failure> {
-  const template = kind.templateOf?.(request, resources)
+  const template = kind.templateToClone?.(request, resources)
   return template === undefined
     ? kind.findFiles(pve, request, resources)
     : findTemplateSource(pve, request, template, resources)
@@ -252,11 +252,11 @@ function prepareTask(pve: Pve, guest: NumberedGuest, options: ApplyOptions): Cre
   const common = {name, firstVmid, handover, unfinished, ...defined({vmid}), ...vmidsFor(request)}
   return creation.kind === 'clone'
     ? cloneTask(pve, {...common, ...creation}, node)
-    : createTask(pve, {...common, type, parameters: creation.parameters, writes: writesOf(guest)}, node)
+    : createTask(pve, {...common, type, parameters: creation.parameters, writes: plannedWrites(guest)}, node)
 }
 
 /** Only templates of containers and imported disks bring data into a guest that is no clone. */
-function writesOf({node, parameters, storages, type}: PlacedGuest): TaskWrites {
+function plannedWrites({node, parameters, storages, type}: PlacedGuest): TaskWrites {
   if (type === 'lxc') return {node, type, volumes: storages.filter(({content}) => content === 'rootdir')}
   const targets = importTargets(parameters)
   return {

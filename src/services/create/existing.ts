@@ -78,7 +78,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
   const settings = {options: {}, ...kind.settings?.(request), node, vmid, creation: {...ofClass, ...layers.requested}}
 
   const resume = (unfinished: UnfinishedGuest): Result<SetupSteps, Failure> => {
-    const template = kind.templateOf?.(request, unfinished.resources)
+    const template = kind.templateToClone?.(request, unfinished.resources)
     if (template !== undefined) return remainingCloneSteps(request, template, unfinished)
     const {guest, mark} = unfinished
     return mark.template.length > 0
@@ -87,7 +87,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
   }
 
   const acceptsTemplate = (template: Guest, resources: ClusterResources): boolean => {
-    const source = kind.templateOf?.(request, resources)?.template
+    const source = kind.templateToClone?.(request, resources)?.template
     const isSource = source !== undefined && findGuestsByName([template], source).length > 0
     return !start && !isSource && handover === undefined && template.vmid === (vmid ?? template.vmid)
   }

@@ -263,7 +263,7 @@ export class GuestFinishService extends Service {
       const values = optionsFor(config).map((requested) => withInheritedVariables(requested, config))
       if (values.isErr()) return err(values.error)
       if (Object.keys(values.value).length === 0) return ok(undefined)
-      const guard = allocatesVolume(guest.type, values.value) || 'env' in values.value ? digestOf(config) : {}
+      const guard = allocatesVolume(guest.type, values.value) || 'env' in values.value ? digestGuard(config) : {}
       const done = await this.follow(
         () => this.devices.change(guest, `configure ${label}`, {...values.value, ...guard}),
         `configuration of ${label}`,
@@ -292,7 +292,7 @@ export class GuestFinishService extends Service {
             ? withoutOrigin(config['description'])
             : withOrigin(config['description'], guest.vmid, {...origin, unfinished: undefined})
         const notes = description === '' ? {delete: 'description'} : {description}
-        return this.devices.change(guest, what, {...notes, ...digestOf(config)}, {inTask: false})
+        return this.devices.change(guest, what, {...notes, ...digestGuard(config)}, {inTask: false})
       })
       if (removed.isOk()) return ok(undefined)
       // The guest is complete. A role that allows all requested steps must not fail the command just because it cannot
@@ -429,7 +429,7 @@ export class GuestFinishService extends Service {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
       hint: sentences(cause.hint, seedNote, nextStep(guest, finish, at, cause)),
-      details: detailsOf(guest, {at, done, cause}),
+      details: failureDetails(guest, {at, done, cause}),
     }
   }
 
@@ -440,7 +440,7 @@ export class GuestFinishService extends Service {
     const removed = await this.remove(guest, broken, uninterruptible(waitOptions, this.clock))
     // If the user has interrupted the command, its exit code is kept.
     const kindOr = (kind: Failure['kind']) => (cause.kind === 'interrupted' ? cause.kind : kind)
-    const details = {...detailsOf(guest, broken), cause: cause.kind}
+    const details = {...failureDetails(guest, broken), cause: cause.kind}
     const {hint: _, upid: __, ...stopped} = cause
     if (removed.isOk()) {
       const message = `${label} was removed because the step "${at}" failed: ${cause.message}`
@@ -520,7 +520,7 @@ function completeStep({at, steps}: Setup, task?: TaskReport): void {
   steps.push({step: at, ...(task !== undefined && {task})})
 }
 
-function digestOf({digest}: Readonly<Record<string, unknown>>): GuestOptions {
+function digestGuard({digest}: Readonly<Record<string, unknown>>): GuestOptions {
   return typeof digest === 'string' ? {digest} : {}
 }
 
@@ -533,6 +533,6 @@ function removal({type, vmid}: FreshGuest): Prose {
   return homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`
 }
 
-function detailsOf({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): Record<string, unknown> {
+function failureDetails({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): Record<string, unknown> {
   return {...cause.details, vmid, name, node, failedStep: at, done}
 }

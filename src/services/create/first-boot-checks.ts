@@ -58,7 +58,7 @@ export function seedStorage(
     const storages = storagesForContent('iso', resources, {node})
     const usual = defaultFileStorage(storages)?.storage
     if (usual === undefined) {
-      return fail('refused', `${purposeOf(seed)} needs a storage for ISO images on ${node}`, {
+      return fail('refused', `${describePurpose(seed)} needs a storage for ISO images on ${node}`, {
         hint: prose`Add the content type "iso" to a directory storage. See: ${homelab`proxmox storage list`}`,
         details: {node},
       })
@@ -87,12 +87,12 @@ function checkConfig({config: {cicustom, citype = 'nocloud', ostype}}: PlannedVm
 
 function missingPrivileges(seed: SeedRequest, privileges: readonly string[], path: string): Result<never, Failure> {
   const command = seed.isTemplate ? 'template build' : 'vm create --user-data'
-  return fail('permission', `${purposeOf(seed)} needs ${privileges.join(', ')} on ${path}`, {
+  return fail('permission', `${describePurpose(seed)} needs ${privileges.join(', ')} on ${path}`, {
     hint: prose`To see the commands that grant this: ${homelab`auth role ${command}`}`,
     details: {path, privileges},
   })
 }
 
-function purposeOf({userData}: SeedRequest): string {
+function describePurpose({userData}: SeedRequest): string {
   return userData === undefined ? 'installing the guest agent' : '--user-data'
 }

@@ -42,7 +42,7 @@ export function attachSeed(
 ): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const config: Config = yield* pve.repository(GuestRepository).config(vm)
-    if (stateOf(vm, config) === 'done') return ok()
+    if (readFirstBootState(vm, config) === 'done') return ok()
     const configs = pve.repository(ConfigRepository)
     const image = seedImage(boot, {
       user: yield* configs.dump(vm, 'user'),
@@ -84,7 +84,7 @@ export function completeFirstBoot(
     const guests = pve.repository(GuestRepository)
     const seeds = pve.service(SeedImages)
     const config: Config = yield* guests.config(vm)
-    if (stateOf(vm, config) === 'done')
+    if (readFirstBootState(vm, config) === 'done')
       return seeds.delete(vm.node, await seeds.find(vm, config), options).map(() => [])
     const seed = attachedSeed(config)
     if (seed === undefined) return recordedOutcome(vm, config)
@@ -122,7 +122,7 @@ export function completeFirstBoot(
 
 /** The outcome of the first boot of a VM without a seed image. Another command may have finished it and removed the marker. */
 function recordedOutcome(vm: GuestOnNode, config: Config): Result<Prose[], Failure> {
-  const state = stateOf(vm, config)
+  const state = readFirstBootState(vm, config)
   if (state === undefined || state === 'done') return ok([])
   if (state === 'failed') return fail('check-failed', 'cloud-init failed at its first boot', {details: CANNOT_RESUME})
   return fail('conflict', 'the VM was started without its user data', {details: CANNOT_RESUME})
@@ -153,7 +153,7 @@ async function logCommand(pve: Pve, vm: GuestOnNode, options: WaitOptions): Prom
 }
 
 /** The state of the user data in a guest's marker. */
-export function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {
+export function readFirstBootState({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {
   return readOrigin(description, vmid)?.unfinished?.firstBoot
 }
 

@@ -40,7 +40,7 @@ import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, Unfinish
 import {migrationNotes, migrationRoutes, nativeMigration} from './migrate-clone.js'
 import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
-import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
+import {memoryFor, nodeRequirements, type GuestCreateRequest, type NamedGuest} from './request.js'
 import {checkVolumesKept} from '../../domain/device/replacement.js'
 import type {CloneRequest} from './submit.js'
 import {TakenCheck} from './taken.js'
@@ -60,7 +60,7 @@ interface Clones extends CloneSettings {
   /** Snapshot to clone instead of the current state. */
   readonly snapshot?: string | undefined
   /** Returns the configuration of one of the copies. */
-  readonly configOf: (source: Guest) => ResultAsync<Config, Failure>
+  readonly readConfig: (source: Guest) => ResultAsync<Config, Failure>
 }
 
 /** The best node for a clone, among those that are not refused. */
@@ -78,7 +78,7 @@ export function findTemplateSource(
   resources: ClusterResources,
 ): ResultAsync<CreationSource, Failure> {
   const configs = new Map<number, ResultAsync<Config, Failure>>()
-  const configOf = (source: Guest) => {
+  const readConfig = (source: Guest) => {
     const config = configs.get(source.vmid) ?? pve.repository(GuestRepository).config(source)
     configs.set(source.vmid, config)
     return config
@@ -90,7 +90,7 @@ export function findTemplateSource(
       ? found.value
       : yield* pve.service(Visibility).explain<readonly Guest[]>(found.error, resources.guests.length)
 
-    const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, configOf}
+    const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, readConfig}
     const routes = await migrationRoutes(pve, clones, resources)
     return ok(cloneSource(pve, {...clones, routes}))
   })
@@ -149,7 +149,7 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         )
 
         const {source} = choice.candidate
-        const config = yield* clones.configOf(source)
+        const config = yield* clones.readConfig(source)
         if (clones.linked) yield* await checkLinkable(pve, source, config)
 
         const placed = yield* placedClone(pve, clones, guest, choice, resources)
@@ -173,7 +173,7 @@ function bestCandidate(
 ): Result<Choice, Failure> {
   const placement = placeClone(
     {
-      ...requirementsOf(request, name),
+      ...nodeRequirements(request, name),
       ...defined({format}),
       copies,
       memoryBytes: memoryFor(request, type, copies[0]?.memoryBytes),
@@ -196,7 +196,7 @@ async function needsOn(
 ): Promise<ReachNeeds> {
   const {request, type} = clones
   const {node, source} = candidate
-  const config = (await clones.configOf(source)).unwrapOr<Config>({})
+  const config = (await clones.readConfig(source)).unwrapOr<Config>({})
   const options = clones.options(node, config).unwrapOr({})
 
   const isHere = source.node === node
@@ -209,7 +209,7 @@ async function needsOn(
     obstacle: isHere
       ? undefined
       : ((await routeObstacle(pve, clones, candidate, config, resources))?.message ?? needs.pins[0]),
-    storages: [...volumesOf(clones, candidate, config), ...reservedSpaceOn(node, resources)],
+    storages: [...spaceNeeds(clones, candidate, config), ...reservedSpaceOn(node, resources)],
     overcommit: request.overcommit === true,
   }
 }
@@ -232,7 +232,7 @@ async function routeObstacle(
   return cloneObstacle(facts, resources) ?? pve.service(ReachCheck).shortage(source.node, needs)
 }
 
-function migrationOf({migration, node, source, storage}: Candidate): CloneMigration | undefined {
+function plannedMigration({migration, node, source, storage}: Candidate): CloneMigration | undefined {
   if (migration === undefined) return undefined
   return {from: source.node, to: node, storage: storage === migration.cloneStorage ? undefined : storage}
 }
@@ -248,12 +248,12 @@ function placedClone(
   const {linked, request, type} = clones
   const {node, source, storage} = candidate
   return safeTry(async function* () {
-    const config = yield* clones.configOf(source)
+    const config = yield* clones.readConfig(source)
     if (request.refuseRootOptions && type === 'lxc' && !isTrueWord(config['unprivileged'])) {
       return err(privilegedRefusal(guestLabel(source)))
     }
 
-    const migration = migrationOf(candidate)
+    const migration = plannedMigration(candidate)
     const inherited = storage === undefined ? config : withDisksOn(storage, source, config)
     // Additional disks follow the boot disk, whose storage may have another name on the final node.
     const parameters = yield* clones.options(node, migration === undefined ? config : inherited)
@@ -292,7 +292,7 @@ function placedClone(
       placement: withClassReason(request, placementReport(request.node !== undefined, placement, candidate)),
       source: {kind: 'template', ...defined({name: source.name}), vmid: source.vmid, node: source.node},
       memoryBytes: memoryFor(request, type, source.memoryBytes),
-      storages: volumesOf(clones, candidate, config),
+      storages: spaceNeeds(clones, candidate, config),
       creation: {kind: 'clone', ...creation},
       ...(creation.options.target !== undefined && {nextNode}),
       setup,
@@ -348,7 +348,7 @@ function planSetup(
   return {
     ...(Object.keys(parameters).length > 0 && {configure}),
     ...(access.flags.length > 0 && {defaults}),
-    ...defined({diskBytes: growthOf(clones, candidate), migration: marker.migration}),
+    ...defined({diskBytes: grownDiskBytes(clones, candidate), migration: marker.migration}),
   }
 }
 
@@ -379,9 +379,9 @@ function mayChangeNotes(pve: Pve): Promise<boolean> {
 }
 
 /** Space for the copied disks, the growth of the boot disk, and additional disks. */
-function volumesOf(clones: Clones, candidate: Candidate, config: Config): VolumeSpaceNeed[] {
+function spaceNeeds(clones: Clones, candidate: Candidate, config: Config): VolumeSpaceNeed[] {
   const {linked, request, type} = clones
-  const grown = growthOf(clones, candidate)
+  const grown = grownDiskBytes(clones, candidate)
   if (linked && grown === undefined && clones.storages('').length === 0) return []
   const key = bootDiskKey(type, config)
   const storage = candidate.storage ?? creationOn(candidate.node, request.layers).storage
@@ -396,7 +396,7 @@ function volumesOf(clones: Clones, candidate: Candidate, config: Config): Volume
 }
 
 /** The new size of the boot disk in bytes; undefined if it is large enough. */
-function growthOf({request}: Clones, {node, source}: Candidate): number | undefined {
+function grownDiskBytes({request}: Clones, {node, source}: Candidate): number | undefined {
   const {diskBytes} = creationOn(node, request.layers)
   return diskBytes !== undefined && diskBytes > (source.diskBytes ?? 0) ? diskBytes : undefined
 }

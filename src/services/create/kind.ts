@@ -30,7 +30,7 @@ export interface GuestKind<R extends GuestCreateRequest> {
   /** All storages that the request names. */
   readonly storages: (request: R) => readonly string[]
   /** The template to clone; undefined if the guests are created from files. */
-  readonly templateOf?: (request: R, resources: ClusterResources) => TemplateClone | undefined
+  readonly templateToClone?: (request: R, resources: ClusterResources) => TemplateClone | undefined
   /** Finds the files that the guests are created from, such as an ISO image. Sends only GET requests. */
   readonly findFiles: (pve: Pve, request: R, resources: ClusterResources) => ResultAsync<CreationSource, Failure>
   /** For guests from files: true if the request does not name a storage for each disk. */

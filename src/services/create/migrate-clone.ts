@@ -25,7 +25,7 @@ interface TemplateClones {
   readonly copies: readonly Guest[]
   readonly linked: boolean
   readonly format?: string | undefined
-  readonly configOf: (source: Guest) => ResultAsync<Readonly<Record<string, unknown>>, Failure>
+  readonly readConfig: (source: Guest) => ResultAsync<Readonly<Record<string, unknown>>, Failure>
 }
 
 /**
@@ -34,7 +34,7 @@ interface TemplateClones {
  */
 export async function migrationRoutes(
   pve: Pve,
-  {configOf, copies, format, linked, request}: TemplateClones,
+  {readConfig, copies, format, linked, request}: TemplateClones,
   resources: ClusterResources,
 ): Promise<CloneRoutes> {
   const routes = new Map<string, CloneRoute | string>()
@@ -44,7 +44,7 @@ export async function migrationRoutes(
   const spreads = request.node === undefined && request.hasSiblings === true && request.detach !== true
   for (const target of online.filter((node) => spreads || node === request.node)) {
     if (copies.some(({node}) => node === target)) continue
-    const config = await configOf(source).unwrapOr({})
+    const config = await readConfig(source).unwrapOr({})
     const {storage} = creationOn(target, request.layers)
     const route = migrationRoute({source, config, target, storage, format}, resources)
     if (route !== undefined) routes.set(target, route)

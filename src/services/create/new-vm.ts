@@ -11,7 +11,7 @@ import {
   type NewVmSource,
 } from '../../domain/create/new-vm.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {DEFAULT_CPU, flavourOf, isDriverDisc, type VmHardware} from '../../domain/create/vm-hardware.js'
+import {DEFAULT_CPU, hardwareDefaults, isDriverDisc, type VmHardware} from '../../domain/create/vm-hardware.js'
 import {lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
@@ -138,7 +138,7 @@ function placeVm(
   const options = {...(knowsCpu && {cpu: DEFAULT_CPU.type}), ...request.hardware.options}
   // Without this check, an unsupported CPU type would fail only after the image was downloaded.
   const cpu = vms.source.kind === 'image' ? requiredCpuLevel(options) : undefined
-  const usualMemory = flavourOf(request.hardware).memoryBytes
+  const usualMemory = hardwareDefaults(request.hardware).memoryBytes
   return safeTry(async function* () {
     const {defaults, ...place} = yield* placeNewGuest(
       pve,
@@ -294,12 +294,12 @@ function imagesOn(
   node: string,
 ): Result<{cdroms: string[]; images: ResolvedImage[]; source: NewSource}, Failure> {
   return Result.combine(vms.images.map((imageOn) => imageOn(node))).map((images) => {
-    const volumeOf = (text: string) => images.find(({image}) => image.text === text)?.volume ?? text
+    const resolveVolume = (text: string) => images.find(({image}) => image.text === text)?.volume ?? text
     let {source} = vms
-    if (source.kind === 'iso') source = {...source, volume: volumeOf(source.volume)}
+    if (source.kind === 'iso') source = {...source, volume: resolveVolume(source.volume)}
     if (source.kind === 'image' && source.image.kind === 'volume')
-      source = {...source, image: {kind: 'volume', volume: volumeOf(source.image.volume)}}
-    return {images, source, cdroms: vms.request.hardware.cdroms?.map(volumeOf) ?? []}
+      source = {...source, image: {kind: 'volume', volume: resolveVolume(source.image.volume)}}
+    return {images, source, cdroms: vms.request.hardware.cdroms?.map(resolveVolume) ?? []}
   })
 }
 

@@ -12,7 +12,7 @@ import {sentences, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {chooseNode} from '../lookup/node.js'
 import {ReachCheck, type ReachNeeds, type WithWarnings} from '../placement/reach.js'
-import {requirementsOf, type GuestCreateRequest} from './request.js'
+import {nodeRequirements, type GuestCreateRequest} from './request.js'
 
 export interface PlacementReport {
   readonly node: string
@@ -93,7 +93,7 @@ export function placeNewGuest(
   resources: ClusterResources,
 ): ResultAsync<NewGuestPlace, Failure> {
   const reach = pve.service(ReachCheck)
-  const requirements = {...requirementsOf(request, name), ...defined({node: request.node}), memoryBytes, storagesOn}
+  const requirements = {...nodeRequirements(request, name), ...defined({node: request.node}), memoryBytes, storagesOn}
 
   const defaultsOn = async (node: string): Promise<CreationDefaults> => {
     const creation = creationOn(node, request.layers)

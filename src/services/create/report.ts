@@ -61,7 +61,7 @@ function startSteps({firstBoot, setupScript, start}: PlacedGuest['request']): st
   return [...steps, 'wait for cloud-init, and delete the seed image']
 }
 
-export function previewOf(guest: NumberedGuest): GuestPreview {
+export function previewGuest(guest: NumberedGuest): GuestPreview {
   const {before, firstVmid, making, name, node, notes = [], parameters, placement, source, type, warnings} = guest
   return {
     vmid: firstVmid,

@@ -57,7 +57,7 @@ export interface GuestCreateRequest {
   /** Present if the caller completes the guest. The guest then stays marked as unfinished. */
   readonly handover?: Handover | undefined
   /** Returns the user's name for an API option, for error messages. */
-  readonly fieldOf?: (option: string) => string
+  readonly fieldName?: (option: string) => string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
   readonly rootLogin: boolean
   /** Sets the options that are reserved for root@pam, if the login cannot. */
@@ -87,7 +87,7 @@ export function vmidsFor({layers, vmid}: GuestCreateRequest): Pick<NodeRequireme
 }
 
 /** Requirements on the node of a guest, except memory and storages. */
-export function requirementsOf(request: GuestCreateRequest, name: string) {
+export function nodeRequirements(request: GuestCreateRequest, name: string) {
   const {layers, memoryCeiling, start} = request
   return {
     name,

@@ -23,7 +23,7 @@ import {WaitService} from '../guest/wait.js'
 import {shellObstacle, withSshHint, type NodeShell} from '../node/node-shell.js'
 import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
-import {CANNOT_RESUME, notesWithState, stateOf} from './first-boot.js'
+import {CANNOT_RESUME, notesWithState, readFirstBootState} from './first-boot.js'
 
 /** A script that loops can fill its disk with output, so only the end of a larger log is read. */
 const MAX_LOG_BYTES = 64 * 1024 ** 2
@@ -84,7 +84,7 @@ export function runSetupScript(
 ): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = yield* pve.repository(GuestRepository).config(container)
-    const state = stateOf(container, config)
+    const state = readFirstBootState(container, config)
     const runId = scriptRunId(container, config['description'])
     if (state === 'started') {
       yield* recordEnd(pve, container, script, readEnd(container, script, runId, options))
@@ -159,7 +159,7 @@ function recordState(
 ): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = yield* pve.repository(GuestRepository).config(container)
-    if (state === 'started' && stateOf(container, config) !== 'pending')
+    if (state === 'started' && readFirstBootState(container, config) !== 'pending')
       return fail('conflict', 'another command has already started the script')
     const notes = notesWithState(container, config, state)
     if (Object.keys(notes).length === 0) return ok()

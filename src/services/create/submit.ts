@@ -108,7 +108,7 @@ export function createTask(pve: Pve, request: NewGuestRequest, node: string): Cr
   // A restored guest keeps the notes of its backup.
   const withNotes = (vmid: number): GuestOptions =>
     taskType === undefined
-      ? {...parameters, description: notesOf(pve, request, parameters['description'], vmid)}
+      ? {...parameters, description: stampNotes(pve, request, parameters['description'], vmid)}
       : parameters
   return {
     ...request,
@@ -138,7 +138,7 @@ export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, tar
     node: target,
     describe: (vmid) => `clone of ${guestLabel(source)} to VMID ${vmid}`,
     send: (newid) => {
-      const description = notesOf(pve, request, options.description ?? sourceNotes, newid)
+      const description = stampNotes(pve, request, options.description ?? sourceNotes, newid)
       return guests.clone(source, {newid, ...options, description})
     },
     task: (vmid) => ({
@@ -160,7 +160,7 @@ export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, tar
 }
 
 /** Adds the creation time and the marker of an unfinished guest to its notes. */
-function notesOf(pve: Pve, {handover, unfinished}: NewGuestOptions, notes: unknown, vmid: number): string {
+function stampNotes(pve: Pve, {handover, unfinished}: NewGuestOptions, notes: unknown, vmid: number): string {
   return withOrigin(notes, vmid, {createdMs: pve.serverClock.now(), unfinished, ...handover})
 }
 

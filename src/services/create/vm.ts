@@ -37,7 +37,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
     const newDisks = hardware.disks.filter((disk) => disk.source.kind !== 'volume')
     return compact([...newDisks.map((disk) => disk.storage), source.kind === 'image' && source.imageStorage])
   },
-  templateOf,
+  templateToClone,
   findFiles: findVmFiles,
   needsDefaultStorage: ({cloudInit, hardware, layers, source}) =>
     source.kind !== 'template' &&
@@ -55,7 +55,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
   settings: ({cloudInit, hardware}) => vmSettings(hardware, cloudInit),
 }
 
-function templateOf({
+function templateToClone({
   cloudInit,
   firstBoot,
   hardware,

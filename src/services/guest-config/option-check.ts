@@ -18,18 +18,18 @@ export class OptionCheck extends Service {
 
   /**
    * Fails with `usage` or `invalid-parameter`. On a server that is newer than the bundled schemas, returns warnings instead.
-   * @param fieldOf returns the user's name for an option: a flag, or a key in a file
+   * @param fieldName returns the user's name for an option: a flag, or a key in a file
    */
   async check(
     planned: Omit<PlannedOptions, 'release'>,
-    fieldOf: (option: string) => string = (option) => option,
+    fieldName: (option: string) => string = (option) => option,
   ): Promise<Result<string[], Failure>> {
     if (Object.keys(planned.options).length === 0) return ok([])
     const release = await this.releases.version()
     if (release.isErr()) return err(release.error)
     const refused = await refusedOptions({...planned, release: release.value})
     if (!isDescribed(release.value)) return ok(refused.map((option) => warningFor(planned.type, option)))
-    const problems = refused.map(({option, ...rest}) => ({field: fieldOf(option), option, ...rest}))
+    const problems = refused.map(({option, ...rest}) => ({field: fieldName(option), option, ...rest}))
     const [first] = problems
     if (first === undefined) return ok([])
     if (configKind(planned.type, first.option) === undefined && !isRequestParameter(first.option))

@@ -18,7 +18,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import type {FreshGuest} from '../create/finish.js'
 import type {PlacedGuest} from '../create/kind.js'
 import {bestNode, withChoices, type GuestPlace} from '../create/placement.js'
-import {requirementsOf, type GuestCreateRequest, type NamedGuest} from '../create/request.js'
+import {nodeRequirements, type GuestCreateRequest, type NamedGuest} from '../create/request.js'
 import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {ImportSourceService} from './sources.js'
@@ -41,7 +41,7 @@ export class VmImportMaker extends Service {
     const storagesOn = (node: string) =>
       importStorages(request, creationOn(node, layers).storage, node, resources.storages)
     const requirements = {
-      ...requirementsOf(request, guest.name),
+      ...nodeRequirements(request, guest.name),
       ...defined({node: request.node}),
       memoryBytes: memoryOf(request),
       storagesOn: (node: string) =>

@@ -66,10 +66,10 @@ export class PlacementFactsService extends Service {
         this.replicaNodes(chosen, resources),
       ])
 
-      const needs = [...configs].map(([vmid, config]) => needsOf(vmid, config, resources))
+      const needs = [...configs].map(([vmid, config]) => parseNeeds(vmid, config, resources))
       const mappings = yield* this.#mappingsFor(needs)
 
-      return ok(factsOf(resources, ha, configs, bridges, mappings, replicas))
+      return ok(assembleFacts(resources, ha, configs, bridges, mappings, replicas))
     })
   }
 
@@ -175,7 +175,7 @@ function isMissingFact({kind}: Failure): boolean {
   return kind === 'permission' || kind === 'not-found' || kind === 'unreachable' || kind === 'node-offline'
 }
 
-function needsOf(
+function parseNeeds(
   vmid: number,
   config: Record<string, unknown>,
   {guests}: ClusterResources,
@@ -208,7 +208,7 @@ function fromGroups(members: readonly HaMember[], groups: readonly HaGroup[]): H
   }
 }
 
-function factsOf(
+function assembleFacts(
   resources: ClusterResources,
   {members, rules}: HaFacts,
   configs: ReadonlyMap<number, Record<string, unknown>>,
@@ -239,7 +239,7 @@ function factsOf(
         ...guest,
         ...(ha !== undefined && {ha}),
         ...(replicaNodes !== undefined && {replicaNodes}),
-        ...(config !== undefined && {needs: needsOf(guest.vmid, config, resources, live)}),
+        ...(config !== undefined && {needs: parseNeeds(guest.vmid, config, resources, live)}),
       }
     }),
   }

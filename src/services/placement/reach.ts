@@ -67,7 +67,7 @@ export class ReachCheck extends Service {
    */
   async placeWith<P extends object>(
     place: (refused: ReadonlyMap<string, string>) => Result<P, Failure>,
-    nodeOf: (placed: P) => string,
+    getNode: (placed: P) => string,
     needsOn: (node: string, placed: P) => Promise<ReachNeeds> | ReachNeeds,
     refused: Map<string, string>,
   ): Promise<Result<WithWarnings<P>, Failure>> {
@@ -80,7 +80,7 @@ export class ReachCheck extends Service {
         return err(full === undefined ? placed.error : {...full, message: placed.error.message})
       }
 
-      const node = nodeOf(placed.value)
+      const node = getNode(placed.value)
       if (refused.has(node)) return ok({...placed.value, warnings: []})
 
       const {isPossible, reason, shortage, warnings} = await this.judgeNode(node, await needsOn(node, placed.value))
@@ -144,13 +144,13 @@ export class ReachCheck extends Service {
   ): Promise<string | undefined> {
     if (obstacle !== undefined) return obstacle
     if (bridges.length > 0) {
-      const nodeBridges = (await this.bridgesOf(node)).unwrapOr<string[]>([])
+      const nodeBridges = (await this.listBridges(node)).unwrapOr<string[]>([])
       const missing = nodeBridges.length === 0 ? undefined : bridges.find((bridge) => !nodeBridges.includes(bridge))
       if (missing !== undefined) return `no bridge ${missing}, only ${[...nodeBridges].sort().join(', ')}`
     }
 
     for (const device of devices) {
-      const known = (await this.mappingsOf(device.kind)).unwrapOr<ResourceMapping[]>([])
+      const known = (await this.listMappings(device.kind)).unwrapOr<ResourceMapping[]>([])
       const mapping = known.find(({id}) => id === device.mapping)
       if (mapping !== undefined && !mapping.nodes.includes(node))
         return `no mapped device for ${device.key} (${mappingId(device)})`
@@ -193,17 +193,17 @@ export class ReachCheck extends Service {
 
   /** The bridge for a new guest that names none: the node's only bridge, or else `DEFAULT_BRIDGE`. */
   async defaultBridge(node: string): Promise<string> {
-    const [only, another] = (await this.bridgesOf(node)).unwrapOr<string[]>([])
+    const [only, another] = (await this.listBridges(node)).unwrapOr<string[]>([])
     return only !== undefined && another === undefined ? only : DEFAULT_BRIDGE
   }
 
-  private bridgesOf(node: string): ResultAsync<string[], Failure> {
+  private listBridges(node: string): ResultAsync<string[], Failure> {
     const known = this.#bridges.get(node) ?? this.nodes.bridges(node).orElse(() => okAsync<string[], Failure>([]))
     this.#bridges.set(node, known)
     return known
   }
 
-  private mappingsOf(kind: DeviceNeed['kind']): ResultAsync<ResourceMapping[], Failure> {
+  private listMappings(kind: DeviceNeed['kind']): ResultAsync<ResourceMapping[], Failure> {
     const known =
       this.#mappings.get(kind) ?? this.mappings.list(kind).orElse(() => okAsync<ResourceMapping[], Failure>([]))
     this.#mappings.set(kind, known)

@@ -11,7 +11,7 @@ import {withProvenance} from '../../domain/template/provenance.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import {ReachCheck} from '../placement/reach.js'
-import {previewOf} from '../create/report.js'
+import {previewGuest} from '../create/report.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
 import {ReleaseGate} from '../access/release.js'
@@ -145,7 +145,7 @@ export class TemplateBuildService extends Service {
     nameWarnings: readonly string[],
   ): TemplatePlan {
     const {order, storage, vm} = template
-    const {node, parameters, placement, vmid} = previewOf(vm)
+    const {node, parameters, placement, vmid} = previewGuest(vm)
     const warnings = [...(checksum === undefined ? checksumWarnings(order.image) : []), ...nameWarnings, ...vm.warnings]
     const image = imageOf(order)
     const builtAt = new Date(this.clock.now()).toISOString()

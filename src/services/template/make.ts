@@ -30,7 +30,7 @@ import {carriedOver} from '../../domain/template/carry-over.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NameClaim} from '../create/name-claim.js'
-import {previewOf} from '../create/report.js'
+import {previewGuest} from '../create/report.js'
 import {firstBootOf, shutDownTemplate, type TemplateBoot} from './boot.js'
 import {removeAbandonedBuilds, type Builder} from './unfinished-builds.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
@@ -298,7 +298,7 @@ export class TemplateMaker extends Service {
 export function buildSteps({vm}: PlacedTemplate): string[] {
   const cleaning =
     vm.request.firstBoot === undefined ? [] : ['remove the machine ID and the SSH host keys', 'shut down']
-  return [...previewOf(vm).steps, ...cleaning, 'convert to a template']
+  return [...previewGuest(vm).steps, ...cleaning, 'convert to a template']
 }
 
 function bootStages(pve: Pve, {bootOptions, vm}: PlacedTemplate): Partial<Finish>[] {

@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 import {readContainerCreate} from '../../../cli/create/container.js'
 import {containerFlags} from '../../../cli/create/container-options.js'
 import {GuestCreateCommand, type GuestCreateOutput} from '../../../cli/create/create-command.js'
-import {setupScriptOf} from '../../../cli/create/setup-script.js'
+import {connectSetupScript} from '../../../cli/create/setup-script.js'
 import {readUserData} from '../../../cli/create/user-data-flag.js'
 import {parseUserScript} from '../../../domain/guest-config/user-data.js'
 import type {GuestArgs} from '../../../cli/create/guest-options.js'
@@ -100,7 +100,7 @@ The settings of a new guest come from these sources, highest priority first: fla
     const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))
     if (userData === undefined) return this.completeRequests(CONTAINERS, requested, flags)
 
-    const setupScript = await setupScriptOf(this, userData, this.environment)
+    const setupScript = await connectSetupScript(this, userData, this.environment)
     const batches = requested.batches.map((batch) => ({
       ...batch,
       request: {...batch.request, start: true, setupScript},

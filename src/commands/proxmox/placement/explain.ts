@@ -3,7 +3,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {placementTable} from '../../../cli/node/placement-table.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {placementFlags, policyOf, type PlacementFlags} from '../../../cli/placement-flags.js'
-import {planOfSpec} from '../../../cli/create/plan-description.js'
+import {previewGuestFile} from '../../../cli/create/plan-description.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {PlacementService, type GuestPlacement} from '../../../services/placement/explain.js'
 import type {PlacementReport} from '../../../services/create/placement.js'
@@ -97,7 +97,7 @@ A node's placement score combines five weighted factors:
     const {prompt, runtime, signal, environment} = this
     const input = {prompt, runtime, signal, environment}
     const spec = {file, node, type: type === 'vm' ? ('qemu' as const) : type, ceilingPercent: flags['memory-ceiling']}
-    const plans = await this.unwrap(planOfSpec(spec, await this.settings(), input, await this.pve()))
+    const plans = await this.unwrap(previewGuestFile(spec, await this.settings(), input, await this.pve()))
     const placements = plans.map(({name, placement}): SpecPlacement => ({name, ...placement}))
     return this.present<Outcome, never>(placements, {
       text: placements.map((placement) => specText(placement)).join('\n\n'),

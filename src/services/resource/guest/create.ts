@@ -142,7 +142,7 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
     )
     if ('hardware' in request) return withVmDevices(request, desired).map((all) => bind(VMS, all))
     const resources = yield* pve.repository(Inventory).current({type: 'lxc'})
-    const isClone = CONTAINERS.templateOf?.(request, resources) !== undefined
+    const isClone = CONTAINERS.templateToClone?.(request, resources) !== undefined
     return withContainerDevices(request, desired, isClone).map((all) => bind(CONTAINERS, all))
   })
 }

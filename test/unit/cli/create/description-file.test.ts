@@ -7,11 +7,11 @@ import * as z from 'zod/mini'
 
 import {readGuestSpecs, specField} from '../../../../src/cli/create/description-file.js'
 import {guestOptions} from '../../../../src/cli/create/guest-options.js'
-import {fieldsOf} from '../../../../src/cli/create/options.js'
+import {toFileFields} from '../../../../src/cli/create/options.js'
 import {processRuntime} from '../../../../src/cli/process/runtime.js'
 
 const schema = z.strictObject({
-  ...fieldsOf(guestOptions),
+  ...toFileFields(guestOptions),
   name: specField.text,
   template: specField.text,
   onBoot: specField.flag,

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {
   balloonValue,
   checkHardware,
-  flavourOf,
+  hardwareDefaults,
   machineValue,
   type VmHardware,
 } from '../../../../src/domain/create/vm-hardware.js'
@@ -38,15 +38,15 @@ describe('the hardware of a VM', () => {
   })
 
   it('VM hardware matches the operating system', () => {
-    const flavour = (ostype?: string) => {
-      const {bus, firmware, nic, tpm} = flavourOf({options: ostype === undefined ? {} : {ostype}})
+    const osDefaults = (ostype?: string) => {
+      const {bus, firmware, nic, tpm} = hardwareDefaults({options: ostype === undefined ? {} : {ostype}})
       return [bus, nic, firmware, tpm]
     }
     for (const linux of [undefined, 'l26', 'l24'])
-      expect(flavour(linux)).to.deep.equal(['scsi', 'virtio', 'bios', false])
-    expect(flavour('win11')).to.deep.equal(['sata', 'e1000', 'uefi', true])
+      expect(osDefaults(linux)).to.deep.equal(['scsi', 'virtio', 'bios', false])
+    expect(osDefaults('win11')).to.deep.equal(['sata', 'e1000', 'uefi', true])
     for (const other of ['win10', 'solaris', 'other'])
-      expect(flavour(other)).to.deep.equal(['sata', 'e1000', 'bios', false])
+      expect(osDefaults(other)).to.deep.equal(['sata', 'e1000', 'bios', false])
     expect(check({options: {balloon: 512}}, 512 * MIB).isOk()).to.equal(true)
   })
 

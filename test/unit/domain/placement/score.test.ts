@@ -1,6 +1,12 @@
 import {expect} from 'chai'
 
-import {freeShare, similarGuestsOf, nameGroup, readable, scoreOf} from '../../../../src/domain/placement/score.js'
+import {
+  freeShare,
+  findSimilarGuests,
+  nameGroup,
+  readable,
+  calculateScore,
+} from '../../../../src/domain/placement/score.js'
 import {reservedSpaceOn, withPlanned} from '../../../../src/domain/placement/planned-guest.js'
 
 const guest = (vmid: number, name: string, tags: readonly string[] = [], template = false) => ({
@@ -13,8 +19,8 @@ const guest = (vmid: number, name: string, tags: readonly string[] = [], templat
 
 describe('scores of nodes', () => {
   it("a node's score is the weighted sum of its known components", () => {
-    expect(scoreOf({})).to.deep.equal({score: 0, parts: []})
-    const {parts, score} = scoreOf({memory: 0.5, stay: 1})
+    expect(calculateScore({})).to.deep.equal({score: 0, parts: []})
+    const {parts, score} = calculateScore({memory: 0.5, stay: 1})
     expect(score).to.equal(60)
     expect(parts).to.deep.equal([
       {part: 'memory', value: 0.5, weight: 100, points: 50},
@@ -44,13 +50,16 @@ describe('scores of nodes', () => {
     const web1 = guest(1, 'web-1')
     const db = guest(2, 'db', ['blue'])
     const all = [web1, db, guest(3, 'web-3', [], true), guest(4, 'other', ['red'])]
-    expect(similarGuestsOf({vmid: 0, name: 'web-9', tags: ['blue']}, all)).to.deep.equal({group: 'web', guests: [web1]})
-    expect(similarGuestsOf({vmid: 0, name: 'app-9', tags: ['blue', 'x']}, all)).to.deep.equal({
+    expect(findSimilarGuests({vmid: 0, name: 'web-9', tags: ['blue']}, all)).to.deep.equal({
+      group: 'web',
+      guests: [web1],
+    })
+    expect(findSimilarGuests({vmid: 0, name: 'app-9', tags: ['blue', 'x']}, all)).to.deep.equal({
       group: 'blue, x',
       guests: [db],
     })
-    expect(similarGuestsOf({vmid: 1, name: 'web-1'}, all)).to.equal(undefined)
-    expect(similarGuestsOf({vmid: 0}, all)).to.equal(undefined)
+    expect(findSimilarGuests({vmid: 1, name: 'web-1'}, all)).to.equal(undefined)
+    expect(findSimilarGuests({vmid: 0}, all)).to.equal(undefined)
   })
 })
 

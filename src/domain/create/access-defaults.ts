@@ -1,6 +1,6 @@
 import {cloudInitDrive, encodeSshKeys} from '../guest-config/cloud-init.js'
 import type {GuestOptions} from '../guest-config/options.js'
-import {cardsOf} from '../guest/address.js'
+import {parseNics} from '../guest/address.js'
 import {parsePropertyString} from '../text/property-string.js'
 import {homelab, mapCommands, type Advice, type Prose} from '../text/advice.js'
 import type {Token} from '../text/command-line.js'
@@ -102,7 +102,7 @@ function vmLoginDefaults(key: DefaultKey, hasPassword: boolean): AccessDefaults 
 
 /** Proxmox VE leaves a NIC without `ipconfigN` out of the cloud-init data, so it would get no address. */
 function networkDefaults(config: Config): AccessDefaults {
-  const nics = cardsOf('qemu', config).map(({net}) => ({net, option: net.replace('net', 'ipconfig')}))
+  const nics = parseNics('qemu', config).map(({net}) => ({net, option: net.replace('net', 'ipconfig')}))
   const isConfigured = customFiles(config).has('network') || nics.some(({option}) => config[option] !== undefined)
   const [first] = nics
   if (first === undefined || isConfigured) return NO_DEFAULTS

@@ -1,6 +1,6 @@
 import {netOptions} from '../device/nics.js'
 import type {GuestType} from '../guest.js'
-import {cardsOf} from '../guest/address.js'
+import {parseNics} from '../guest/address.js'
 import {isTrueWord} from '../text/property-string.js'
 import {homelab, prose, type Advice, type Prose} from '../text/advice.js'
 
@@ -24,13 +24,13 @@ interface CopiedAddress {
 
 /** The static IP addresses that a copy inherits on connected NICs. Addresses that are set inside the guest are unknown. */
 export function copiedAddresses({config, name, overrides, type}: GuestCopy): CopiedAddress[] {
-  const inherited = new Set(cardsOf(type, config).flatMap(({addresses}) => addresses))
+  const inherited = new Set(parseNics(type, config).flatMap(({addresses}) => addresses))
   const merged = {...config, ...overrides}
   const atBoot = isTrueWord(merged['onboot']) ? ', and starts at boot' : ''
   // A name of only digits would select the guest with that VMID.
   const target = /^\d+$/.test(name) ? 'VMID' : name
   const copied: CopiedAddress[] = []
-  for (const {addresses, net} of cardsOf(type, merged)) {
+  for (const {addresses, net} of parseNics(type, merged)) {
     if (isTrueWord(netOptions(type, String(merged[net])).get('link_down'))) continue
     for (const address of addresses.filter((cidr) => inherited.has(cidr))) {
       const [flag, mode] = address.includes(':') ? ['--ip6', 'auto'] : ['--ip', 'dhcp']

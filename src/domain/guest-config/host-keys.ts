@@ -1,6 +1,6 @@
 import {createdAt} from './origin.js'
 import type {Guest} from '../guest.js'
-import type {ConfiguredCard} from '../guest/address.js'
+import type {ConfiguredNic} from '../guest/address.js'
 import {identityOf, uidOf, vmCreationTime} from '../guest/identity.js'
 import {parseCidr, type IpAddress} from '../text/ip-address.js'
 
@@ -25,16 +25,16 @@ export function parseHostKey(text: string): string | undefined {
  */
 export function addressDoubt(
   address: string,
-  cards: readonly ConfiguredCard[],
+  nics: readonly ConfiguredNic[],
   nodeAddresses: readonly string[],
 ): string | undefined {
   const reported = parseCidr(address)
   if (includesAddress(nodeAddresses, address)) return 'a node has that address'
-  if (cards.some(({addresses}) => includesAddress(addresses, address))) return undefined
+  if (nics.some(({addresses}) => includesAddress(addresses, address))) return undefined
   // A static IPv6 address does not rule out DHCP for IPv4. The guest can claim any NIC, so all must be static.
-  const isStatic = ({addresses}: ConfiguredCard) =>
+  const isStatic = ({addresses}: ConfiguredNic) =>
     addresses.some((text) => reported?.family === 6 || parseCidr(text)?.family === 4)
-  return cards.every(isStatic) ? 'its configuration does not have that address' : undefined
+  return nics.every(isStatic) ? 'its configuration does not have that address' : undefined
 }
 
 /** True if a list has an IP address, in any spelling. */

@@ -17,7 +17,7 @@ import {parsePropertyString} from '../text/property-string.js'
 export type AddressSource = 'agent' | 'config' | 'interfaces'
 
 /** A NIC in the guest's configuration. */
-export interface ConfiguredCard {
+export interface ConfiguredNic {
   /** Key of the NIC, e.g. `net0`. */
   readonly net: string
   readonly mac?: string
@@ -65,15 +65,15 @@ const INTERNAL =
   /^(?:br-[\da-f]{6,}|cali[\da-f]|cbr\d|cilium|cni|crc|docker|dummy|flannel|fwbr|fwln|fwpr|ifb\d|kube-|lxcbr|lxdbr|nodelocaldns|podman|tap\d|veth|virbr|vmnet|vnet\d|weave)/i
 
 /** The NICs in a guest's configuration, by number. */
-export function cardsOf(type: GuestType, config: Readonly<Record<string, unknown>>): ConfiguredCard[] {
+export function parseNics(type: GuestType, config: Readonly<Record<string, unknown>>): ConfiguredNic[] {
   return Object.keys(config)
     .filter((key) => /^net\d+$/.test(key))
     .sort(naturalOrder)
     .map((net) => {
-      const card = parsePropertyString(String(config[net]))
-      const ips = type === 'lxc' ? card : parsePropertyString(String(config[`ipconfig${net.slice(3)}`] ?? ''))
-      const mac = type === 'lxc' ? card.get('hwaddr') : macOf(card)
-      const name = type === 'lxc' ? card.get('name') : undefined
+      const nic = parsePropertyString(String(config[net]))
+      const ips = type === 'lxc' ? nic : parsePropertyString(String(config[`ipconfig${net.slice(3)}`] ?? ''))
+      const mac = type === 'lxc' ? nic.get('hwaddr') : macOf(nic)
+      const name = type === 'lxc' ? nic.get('name') : undefined
       return {
         net,
         ...(mac !== undefined && {mac: mac.toUpperCase()}),
@@ -84,8 +84,8 @@ export function cardsOf(type: GuestType, config: Readonly<Record<string, unknown
 }
 
 /** The static addresses of the configuration, in the same form as interfaces reported by the guest. */
-export function configuredInterfaces(cards: readonly ConfiguredCard[]): GuestInterface[] {
-  return cards.map(({net, mac, addresses, interface: name}) => ({
+export function configuredInterfaces(nics: readonly ConfiguredNic[]): GuestInterface[] {
+  return nics.map(({net, mac, addresses, interface: name}) => ({
     net,
     name: name ?? '',
     ...(mac !== undefined && {mac}),
@@ -100,11 +100,11 @@ export function configuredInterfaces(cards: readonly ConfiguredCard[]): GuestInt
  */
 export function chooseAddresses(
   interfaces: readonly GuestInterface[],
-  cards: readonly ConfiguredCard[],
+  nics: readonly ConfiguredNic[],
   source: AddressSource,
   request: AddressFilter = {},
 ): GuestAddress[] {
-  const netByMac = new Map(cards.flatMap(({mac, net}) => (mac === undefined ? [] : [[mac, net] as const])))
+  const netByMac = new Map(nics.flatMap(({mac, net}) => (mac === undefined ? [] : [[mac, net] as const])))
   const found = interfaces
     .flatMap((each) => addressesOf(each, netByMac, source))
     .filter((entry) => fits(entry, request))
@@ -171,8 +171,8 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
 }
 
 /** The MAC address of a VM's NIC is the value of its model (`virtio=BC:24:…,bridge=…`) or of `macaddr`. */
-function macOf(card: ReadonlyMap<string, string>): string | undefined {
-  const written = card.get('macaddr')
+function macOf(nic: ReadonlyMap<string, string>): string | undefined {
+  const written = nic.get('macaddr')
   if (written !== undefined) return written
-  return [...card.values()].find((value) => /^[\dA-F]{2}(?::[\dA-F]{2}){5}$/i.test(value))
+  return [...nic.values()].find((value) => /^[\dA-F]{2}(?::[\dA-F]{2}){5}$/i.test(value))
 }

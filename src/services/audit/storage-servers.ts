@@ -1,6 +1,6 @@
 import type {ClusterFacts, GuestFacts} from '../../domain/audit/facts.js'
 import type {Guest} from '../../domain/guest.js'
-import {cardsOf} from '../../domain/guest/address.js'
+import {parseNics} from '../../domain/guest/address.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {AuditRequests} from './requests.js'
@@ -32,10 +32,10 @@ export async function storageServers(
   const unknown: Guest[] = []
   for (const {config, guest} of audited) {
     if (config === undefined || guest.status !== 'running') continue
-    const cards = cardsOf(guest.type, config)
-    match(guest, cards)
+    const nics = parseNics(guest.type, config)
+    match(guest, nics)
     const canTell = guest.type === 'lxc' || config['agent'] !== undefined
-    if (canTell && cards.some(({addresses}) => addresses.length === 0)) unknown.push(guest)
+    if (canTell && nics.some(({addresses}) => addresses.length === 0)) unknown.push(guest)
   }
 
   if (!facts.backups.some(({storage}) => !servers.has(storage) && remote.some((other) => other.storage === storage)))

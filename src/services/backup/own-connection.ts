@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {cardsOf, configuredInterfaces} from '../../domain/guest/address.js'
+import {parseNics, configuredInterfaces} from '../../domain/guest/address.js'
 import {isLoopback, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -21,7 +21,7 @@ export async function checkNotOwnConnection(pve: Pve, guest: Guest): Promise<Res
 
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr({})
   const reported = await pve.service(AddressService).ask(guest).unwrapOr([])
-  const ofGuest = [...configuredInterfaces(cardsOf(guest.type, config)), ...reported]
+  const ofGuest = [...configuredInterfaces(parseNics(guest.type, config)), ...reported]
     .flatMap(({addresses}) => addresses)
     .map((cidr) => parseCidr(cidr)?.value.toString())
   const address = ofLogin.map(({value}) => value.toString()).find((ip) => ofGuest.includes(ip))

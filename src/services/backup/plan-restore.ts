@@ -40,7 +40,7 @@ import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {TakenCheck} from '../create/taken.js'
-import {cardsOf} from '../../domain/guest/address.js'
+import {parseNics} from '../../domain/guest/address.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
@@ -185,8 +185,8 @@ export class RestorePreparation extends Service {
   async #checkKeptAddresses({backup, kind, plan, request, resources, type}: Draft): Promise<Result<void, Failure>> {
     const isMoved = kind === 'return' && (request.keepIdentity === true || backup.uploaded === true)
     if (!isMoved || request.allowDuplicate === true || request.isIsolatedLater === true) return ok()
-    const cards = cardsOf(type, {...plan.saved.values, ...plan.parameters})
-    const kept = cards.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))
+    const nics = parseNics(type, {...plan.saved.values, ...plan.parameters})
+    const kept = nics.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))
     const free = await this.pve.service(TakenCheck).addresses(kept, resources)
     return free.mapErr((taken) => ({...taken, hint: 'Change the address of that guest, or add --allow-duplicate'}))
   }

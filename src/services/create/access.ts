@@ -1,7 +1,7 @@
 import {customFiles} from '../../domain/create/access-defaults.js'
 import {hasCloudInitDrive} from '../../domain/create/vm-clone.js'
 import type {GuestType} from '../../domain/guest.js'
-import {cardsOf, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
+import {parseNics, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
@@ -36,20 +36,20 @@ export async function accessTo(
   hasRootKey: boolean,
 ): Promise<GuestAccess> {
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr<Config>({})
-  const cards = cardsOf(guest.type, config)
+  const nics = parseNics(guest.type, config)
 
-  const canReport = cards.length > 0 && (guest.type === 'lxc' || hasAgent(config))
+  const canReport = nics.length > 0 && (guest.type === 'lxc' || hasAgent(config))
   // Asking an agent that has not started yet would only delay the command.
   const shouldAsk = canReport && hasBooted(guest, waitFor)
   const reported = shouldAsk ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
-  const configured = usesConfiguredAddresses(guest.type, config) ? configuredInterfaces(cards) : []
-  const address = reachableAddress(chooseAddresses([...reported, ...configured], cards, 'interfaces'))?.address
+  const configured = usesConfiguredAddresses(guest.type, config) ? configuredInterfaces(nics) : []
+  const address = reachableAddress(chooseAddresses([...reported, ...configured], nics, 'interfaces'))?.address
 
   if (guest.status !== 'running') return {address, next: guest.status === 'stopped' ? 'start' : undefined}
 
   if (acceptsSsh(guest.type, config, hasRootKey)) {
     if (canReport || address !== undefined) return {address, next: 'ssh'}
-    if (cards.length > 0 && config['cipassword'] === undefined) return {needsAgent: true}
+    if (nics.length > 0 && config['cipassword'] === undefined) return {needsAgent: true}
   }
 
   const hasConsole = guest.type === 'lxc' || config['serial0'] === 'socket'

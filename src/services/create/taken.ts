@@ -5,7 +5,7 @@ import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
-import {cardsOf} from '../../domain/guest/address.js'
+import {parseNics} from '../../domain/guest/address.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -112,7 +112,7 @@ export class TakenCheck extends Service {
         const config = (await this.guests.config(guest)).unwrapOr<Record<string, unknown>>({})
         // A template build only borrows an address, and a repeated command must be able to clean up after it.
         if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return ok(undefined)
-        const used = cardsOf(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
+        const used = parseNics(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)
         return fail('conflict', `${guestLabel(guest)} already has the address ${shared}`, {

@@ -3,12 +3,12 @@ import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverth
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {
-  cardsOf,
+  parseNics,
   chooseAddresses,
   configuredInterfaces,
   type AddressSource,
   type AddressFilter,
-  type ConfiguredCard,
+  type ConfiguredNic,
   type GuestAddress,
   type GuestInterface,
 } from '../../domain/guest/address.js'
@@ -49,17 +49,17 @@ export class AddressService extends Service {
    */
   find(guest: GuestRef, request: AddressRequest = {}): ResultAsync<GuestAddresses, Failure> {
     return this.guests.config(guest, {current: true}).andThen((config) => {
-      const cards = cardsOf(guest.type, config)
-      if (request.net !== undefined && !cards.some(({net}) => net === request.net)) {
-        return errAsync(unknownCard(guest, request.net, cards))
+      const nics = parseNics(guest.type, config)
+      if (request.net !== undefined && !nics.some(({net}) => net === request.net)) {
+        return errAsync(unknownNic(guest, request.net, nics))
       }
 
       const source = guest.type === 'qemu' ? 'agent' : 'interfaces'
       return this.ask(guest)
         .map((interfaces): GuestAddresses => {
-          return {addresses: chooseAddresses(interfaces, cards, source, request), source}
+          return {addresses: chooseAddresses(interfaces, nics, source, request), source}
         })
-        .orElse((why) => fromConfiguration(cards, request, why))
+        .orElse((why) => fromConfiguration(nics, request, why))
     })
   }
 
@@ -121,21 +121,21 @@ export function isUnreported(why: Failure): boolean {
 }
 
 function fromConfiguration(
-  cards: readonly ConfiguredCard[],
+  nics: readonly ConfiguredNic[],
   request: AddressRequest,
   why: Failure,
 ): Result<GuestAddresses, Failure> {
   const isToleratedDenial = request.isAgentOptional === true && why.kind === 'permission'
   if (!isUnreported(why) && !isToleratedDenial) return err(why)
-  const addresses = chooseAddresses(configuredInterfaces(cards), cards, 'config', request)
+  const addresses = chooseAddresses(configuredInterfaces(nics), nics, 'config', request)
   return addresses.length === 0 ? err(why) : ok({addresses, source: 'config', insteadOf: why})
 }
 
-function unknownCard(guest: GuestRef, net: string, cards: readonly ConfiguredCard[]): Failure {
-  const has = cards.length === 0 ? 'none' : cards.map((card) => card.net).join(', ')
+function unknownNic(guest: GuestRef, net: string, nics: readonly ConfiguredNic[]): Failure {
+  const has = nics.length === 0 ? 'none' : nics.map((nic) => nic.net).join(', ')
   return failure('not-found', `${guestLabel(guest)} has no network card ${net}`, {
     hint: `Network cards: ${has}`,
-    details: {net, cards: cards.map((card) => card.net)},
+    details: {net, cards: nics.map((nic) => nic.net)},
   })
 }
 

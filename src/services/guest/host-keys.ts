@@ -1,6 +1,6 @@
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {cardsOf, type GuestAddress} from '../../domain/guest/address.js'
+import {parseNics, type GuestAddress} from '../../domain/guest/address.js'
 import {
   addressDoubt,
   HOST_KEY_FILES,
@@ -53,7 +53,7 @@ export class HostKeyService extends Service {
     timeoutMs = TIMEOUT_MS,
   ): ResultAsync<DoubtfulAddress | HostKeys, Failure> {
     return this.guests.config(guest, {current: true}).map(async (config) => {
-      const doubt = addressDoubt(address, cardsOf(guest.type, config), await this.nodeAddresses())
+      const doubt = addressDoubt(address, parseNics(guest.type, config), await this.nodeAddresses())
       if (doubt !== undefined) return {doubt: `${doubt}, so only your own known_hosts files apply to ${address}`}
       return {
         instance: instanceOf(guest, config),

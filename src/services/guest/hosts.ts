@@ -3,11 +3,11 @@ import {hasOnAllGuests} from '../../domain/access/privileges.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {byVmid, guestLabel, type Guest} from '../../domain/guest.js'
 import {
-  cardsOf,
+  parseNics,
   chooseAddresses,
   configuredInterfaces,
   type AddressFilter,
-  type ConfiguredCard,
+  type ConfiguredNic,
   type GuestAddress,
 } from '../../domain/guest/address.js'
 import {selectorOf} from '../../domain/guest/choose.js'
@@ -124,7 +124,7 @@ export class HostService extends Service {
     if (isOffline(guest)) return Promise.resolve(err(nodeOffline(guest.node)))
     return this.limited(GuestRepository, request.timeoutMs, (guests) => guests.config(guest, {current: true})).andThen(
       (config) =>
-        this.addressOf(guest, cardsOf(guest.type, config), request).map((address): Lookup => {
+        this.addressOf(guest, parseNics(guest.type, config), request).map((address): Lookup => {
           if (typeof address === 'string') return {remark: address}
           const user = request.user ?? loginUser(guest.type, config, request.images)
           const host = hostOf(guest, name, address, user)
@@ -136,14 +136,14 @@ export class HostService extends Service {
   /** Returns the address that the guest reports, or else its static address, or else the reason why it has none. */
   private addressOf(
     guest: Guest,
-    cards: readonly ConfiguredCard[],
+    nics: readonly ConfiguredNic[],
     {filter, timeoutMs}: HostRequest,
   ): ResultAsync<GuestAddress | string, Failure> {
-    const configured = reachableAddress(chooseAddresses(configuredInterfaces(cards), cards, 'config', filter))
+    const configured = reachableAddress(chooseAddresses(configuredInterfaces(nics), nics, 'config', filter))
     if (guest.status !== 'running') return okAsync(configured ?? `no static address, and its status is ${guest.status}`)
     const source = guest.type === 'qemu' ? 'agent' : 'interfaces'
     return this.limited(AddressRepository, timeoutMs, (interfaces) => this.addresses.ask(guest, interfaces))
-      .map((found) => reachableAddress(chooseAddresses(found, cards, source, filter)) ?? 'it reports no usable address')
+      .map((found) => reachableAddress(chooseAddresses(found, nics, source, filter)) ?? 'it reports no usable address')
       .orElse((why) => {
         if (configured !== undefined) return ok(configured)
         const isGuestFault = isUnreported(why) || why.kind === 'timeout'

@@ -9,7 +9,7 @@ import {difference, readConfig, readConfigValue, type ConfigValues} from '../../
 import {pendingMark, settingKeys, type GuestSettings} from '../../domain/guest-config/pending.js'
 import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
 import {
-  cardsOf,
+  parseNics,
   chooseAddresses,
   configuredInterfaces,
   type GuestAddress,
@@ -145,9 +145,9 @@ function addressesOf(
   config: Readonly<Record<string, unknown>>,
   reported: readonly GuestInterface[] | undefined,
 ): GuestAddress[] {
-  const cards = cardsOf(type, config)
-  if (reported === undefined) return chooseAddresses(configuredInterfaces(cards), cards, 'config', {})
-  return chooseAddresses(reported, cards, type === 'qemu' ? 'agent' : 'interfaces', {})
+  const nics = parseNics(type, config)
+  if (reported === undefined) return chooseAddresses(configuredInterfaces(nics), nics, 'config', {})
+  return chooseAddresses(reported, nics, type === 'qemu' ? 'agent' : 'interfaces', {})
 }
 
 function pendingValues(type: GuestType, settings: GuestSettings): PendingValue[] {

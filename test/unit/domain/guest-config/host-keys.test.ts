@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {withOrigin} from '../../../../src/domain/guest-config/origin.js'
-import {cardsOf} from '../../../../src/domain/guest/address.js'
+import {parseNics} from '../../../../src/domain/guest/address.js'
 import {addressDoubt, instanceOf, parseHostKey} from '../../../../src/domain/guest-config/host-keys.js'
 
 const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'B'.repeat(43)}`
@@ -17,7 +17,7 @@ describe('host keys of guests', () => {
       [`ipconfig${index}`, ipconfig],
     ])
     const nodes = ['pve.lan', '192.0.2.1', '2001:db8::1']
-    return addressDoubt(address, cardsOf('qemu', Object.fromEntries(entries)), nodes) !== undefined
+    return addressDoubt(address, parseNics('qemu', Object.fromEntries(entries)), nodes) !== undefined
   }
 
   it("a node's address is doubted in any spelling, even if it is configured", () => {

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {
-  cardsOf,
+  parseNics,
   chooseAddresses,
   configuredInterfaces,
   type AddressFilter,
@@ -17,7 +17,7 @@ const config = {
   ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1,ip6=auto',
   ipconfig1: 'ip=dhcp,ip6=2001:db8:1::5/64',
 }
-const cards = cardsOf('qemu', config)
+const cards = parseNics('qemu', config)
 
 const inside: GuestInterface[] = [
   {name: 'lo', mac: '00:00:00:00:00:00', addresses: ['127.0.0.1/8', '::1/128']},
@@ -40,7 +40,7 @@ const inside: GuestInterface[] = [
 const chosen = (request: AddressFilter = {}, interfaces = inside) =>
   chooseAddresses(interfaces, cards, 'agent', request).map(({address}) => address)
 
-describe('cardsOf', () => {
+describe('parseNics', () => {
   it("reads a VM's NICs in order, with their static addresses", () => {
     expect(cards).to.deep.equal([
       {net: 'net0', mac: 'BC:24:11:00:00:01', addresses: ['192.0.2.5/24']},
@@ -51,7 +51,7 @@ describe('cardsOf', () => {
 
   it("reads a container's NICs with their interface names", () => {
     const net0 = 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:02:01,ip=192.0.2.9/24,gw=192.0.2.1,ip6=dhcp,type=veth'
-    expect(cardsOf('lxc', {net0})).to.deep.equal([
+    expect(parseNics('lxc', {net0})).to.deep.equal([
       {net: 'net0', mac: 'BC:24:11:00:02:01', interface: 'eth0', addresses: ['192.0.2.9/24']},
     ])
   })

@@ -2,7 +2,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Guest} from '../../../../domain/guest.js'
-import {cardsOf, type ConfiguredCard} from '../../../../domain/guest/address.js'
+import {parseNics, type ConfiguredNic} from '../../../../domain/guest/address.js'
 import {
   bitsOf,
   networkAddress,
@@ -51,16 +51,16 @@ export function keyLine(key: string, comment: string, from: readonly string[], c
  */
 export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
-    const cards = cardsOf('lxc', yield* pve.repository(GuestRepository).config(container))
-    const staticOf = ({addresses}: ConfiguredCard): Cidr[] => addresses.flatMap((text) => parseCidr(text) ?? [])
+    const nics = parseNics('lxc', yield* pve.repository(GuestRepository).config(container))
+    const staticOf = ({addresses}: ConfiguredNic): Cidr[] => addresses.flatMap((text) => parseCidr(text) ?? [])
     const {addresses} = yield* pve.service(AddressService).find(container)
     const dynamic = addresses.flatMap(({address, net, prefixLength = USUAL_PREFIX}) => {
       const ip = parseIp(address)
-      const withoutStatic = cards.filter((card) => !staticOf(card).some(({family}) => family === ip?.family))
-      if (ip === undefined || !withoutStatic.some((card) => card.net === (net ?? card.net))) return []
+      const withoutStatic = nics.filter((nic) => !staticOf(nic).some(({family}) => family === ip?.family))
+      if (ip === undefined || !withoutStatic.some((nic) => nic.net === (net ?? nic.net))) return []
       return networkText(ip, Math.max(prefixLength, MIN_PREFIX[ip.family]))
     })
-    return ok([...new Set([...cards.flatMap(staticOf).map((ip) => networkText(ip)), ...dynamic])])
+    return ok([...new Set([...nics.flatMap(staticOf).map((ip) => networkText(ip)), ...dynamic])])
   })
 }
 

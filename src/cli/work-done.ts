@@ -1,17 +1,16 @@
 import type {Failure} from '../domain/failure.js'
-import type {WorkLog} from '../repositories/work-log.js'
+import {isCausedByRead, type WorkLog} from '../repositories/work-log.js'
 import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 
 /**
  * Adds what was done, and how to go on, to a failure that a failed read has caused. The kind stays the same.
  * @param check a command that shows the result of the change
  */
-export function withWorkDone(failed: Failure, {done, failedReads, running}: WorkLog, check?: Prose): Failure {
-  // Services copy a failure to add their context, so it cannot be found by its identity.
-  const isFromRead = failedReads.some(({message}) => failed.message.includes(message))
+export function withWorkDone(failed: Failure, log: WorkLog, check?: Prose): Failure {
+  const {done, running} = log
   // A creation names its own steps, and a rollback has undone the work.
   const isExplained = failed.details?.['failedStep'] !== undefined || failed.kind === 'rolled-back'
-  if (!isFromRead || isExplained || done.length + running.size === 0) return failed
+  if (!isCausedByRead(failed, log) || isExplained || done.length + running.size === 0) return failed
 
   const facts = [failed.message]
   const hints = [failed.hint]

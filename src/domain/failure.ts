@@ -1,5 +1,6 @@
 import {err, errAsync, type Err, type ResultAsync} from 'neverthrow'
 import type {Prose} from './text/advice.js'
+import type {FailureDetails, FailureReason} from './failure-details.js'
 
 /** `error.code` in the JSON; decides the exit code. Released kinds keep their name and exit code. */
 export type FailureKind = keyof typeof EXIT_CODES
@@ -21,8 +22,8 @@ export interface Failure {
    * satisfy `--if-exists` and `--if-not-exists`. False if the target may exist nevertheless, e.g. on an offline node.
    */
   readonly isDefinite?: boolean
-  /** Facts for scripts: camelCase keys, plain JSON values. */
-  readonly details?: Readonly<Record<string, unknown>>
+  /** Facts for scripts, and for predicates such as `hasTaskEnded`. */
+  readonly details?: FailureDetails
 }
 
 export const EXIT_CODES = {
@@ -76,6 +77,26 @@ export function fail<T = never>(...what: Parameters<typeof failure>): Err<T, Fai
 /** Returns a failed ResultAsync. Takes the arguments of `failure`. */
 export function failAsync<T = never>(...what: Parameters<typeof failure>): ResultAsync<T, Failure> {
   return errAsync(failure(...what))
+}
+
+/** Adds details to a failure. Unlike a spread in a callback or a variable, it lets the compiler check the keys. */
+export function withDetails(failed: Failure, details: FailureDetails): Failure {
+  return {...failed, details: {...failed.details, ...details}}
+}
+
+/** True if the failure has one of these reasons. */
+export function hasReason({details}: Failure, reasons: readonly FailureReason[]): boolean {
+  return details?.reason !== undefined && reasons.includes(details.reason)
+}
+
+/** True if the failure comes from a task whose end was seen. Otherwise a task may still be running. */
+export function hasTaskEnded({details}: Failure): boolean {
+  return details?.exitStatus !== undefined
+}
+
+/** True if only a step after the change has failed, so the change must not be repeated. */
+export function wasChangeMade({details}: Failure): boolean {
+  return details?.done === true
 }
 
 const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([

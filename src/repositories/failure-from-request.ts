@@ -5,6 +5,7 @@ import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '../proxmox/request-error.js'
 import {unreachableHint} from '../proxmox/unreachable-hint.js'
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
+import type {FailureDetails} from '../domain/failure-details.js'
 
 /** The attempted action, as the end of a sentence that starts with "Cannot": `start VM 101`. */
 interface RequestContext {
@@ -172,7 +173,7 @@ function isLogin(error: RequestError): boolean {
 function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind: 'status'}>, what: string): Failure {
   const {status, text, errors} = problem
   const login = isLogin(error)
-  const details = {status, ...(errors && Object.keys(errors).length > 0 && {errors})}
+  const details: FailureDetails = {status, ...(errors && Object.keys(errors).length > 0 && {errors})}
   const cannot = `Cannot ${what}: `
   if (status === 401) return unauthorized(cannot, text, login, details)
   if (status === 403) return forbidden(cannot, text, details)
@@ -184,7 +185,7 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
   const errorText =
     fields.length > 0 ? fields.map(([name, fieldText]) => `${name}: ${oneLine(fieldText)}`).join('; ') : oneLine(text)
   if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
-    const {hint, ...meaning} = special ?? {kind: 'conflict', details: {reason: 'state'}}
+    const {hint, ...meaning}: ErrorClassification = special ?? {kind: 'conflict', details: {reason: 'state'}}
     const hints = [hint, pendingHint(error.path, fields)].filter((text) => text !== undefined)
     return withMeaning({...meaning, ...(hints.length > 0 && {hint: sentences(...hints)})}, cannot + errorText, details)
   }
@@ -219,12 +220,7 @@ function pendingHint(path: string, fields: readonly (readonly [string, string])[
   return prose`The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
 }
 
-function unauthorized(
-  cannot: string,
-  text: string,
-  login: boolean,
-  details: Readonly<Record<string, unknown>>,
-): Failure {
+function unauthorized(cannot: string, text: string, login: boolean, details: FailureDetails): Failure {
   // The server does not say whether the name or the password is wrong; only its log does.
   if (login) {
     return failure('authentication', 'wrong user name or password', {
@@ -246,7 +242,7 @@ function unauthorized(
  * `Permission check failed (/vms/100, VM.Clone)` names the missing privilege. Several privileges are separated by `|` if one of
  * them is enough.
  */
-function forbidden(cannot: string, text: string, details: Readonly<Record<string, unknown>>): Failure {
+function forbidden(cannot: string, text: string, details: FailureDetails): Failure {
   const message = `${cannot}${oneLine(text)}`
   const check = /\((?<path>\/[^(,]*)?, (?<privileges>[A-Za-z.|]+)\)/.exec(text)?.groups
   if (check?.privileges !== undefined) {
@@ -286,7 +282,7 @@ function fromProxy(error: RequestError, problem: Extract<RequestProblem, {kind: 
   const node = /^\/nodes\/([^/]+)/.exec(error.path)?.[1]
   const name = node === undefined ? 'the node' : `node ${decodeURIComponent(node)}`
   const text = oneLine(problem.text)
-  const details = {status: problem.status, ...(node !== undefined && {node: decodeURIComponent(node)})}
+  const details: FailureDetails = {status: problem.status, ...(node !== undefined && {node: decodeURIComponent(node)})}
   // Without a connection, or if TLS failed, the other node never received the request.
   const sent = problem.status !== 595 && !/SSL|certificate/i.test(text)
   const brokenOff = text === 'Broken pipe'
@@ -315,12 +311,7 @@ function fromProxy(error: RequestError, problem: Extract<RequestProblem, {kind: 
   })
 }
 
-function unknownOutcome(
-  error: RequestError,
-  what: string,
-  why: string,
-  details: Readonly<Record<string, unknown>> = {},
-): Failure {
+function unknownOutcome(error: RequestError, what: string, why: string, details: FailureDetails = {}): Failure {
   return failure('outcome-unknown', `Unknown whether this was done: ${what}: ${why}`, {
     hint: prose`The request was not retried. Check whether it started a task before you try again: ${homelab`proxmox task list`}`,
     details: {
@@ -334,7 +325,7 @@ function unknownOutcome(
 
 type ProxyProblem = Extract<RequestProblem, {kind: 'proxy'}>
 
-function proxyDetails({retryAfterSeconds, status}: ProxyProblem): Readonly<Record<string, unknown>> {
+function proxyDetails({retryAfterSeconds, status}: ProxyProblem): FailureDetails {
   return {reason: 'proxy', status, ...(retryAfterSeconds !== undefined && {retryAfterSeconds})}
 }
 
@@ -349,11 +340,7 @@ function proxyHint({retryAfterSeconds, status}: ProxyProblem): string {
   return `The proxy works, but Proxmox VE behind it does not answer. Try again in a moment, or ${direct}`
 }
 
-function withMeaning(
-  meaning: ErrorClassification,
-  message: string,
-  details: Readonly<Record<string, unknown>>,
-): Failure {
+function withMeaning(meaning: ErrorClassification, message: string, details: FailureDetails): Failure {
   return failure(meaning.kind, message, {
     ...(meaning.hint !== undefined && {hint: meaning.hint}),
     details: {...details, ...meaning.details},

@@ -2,19 +2,20 @@ import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../domain/backup/tmpdir.js'
 import type {FailureKind} from '../domain/failure.js'
 import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
+import type {FailureDetails, FailureReason} from '../domain/failure-details.js'
 
 /** The meaning of an error message of Proxmox VE. */
 export interface ErrorClassification {
   readonly kind: FailureKind
   /** `reason` identifies the error for programs; further values are taken from the message. */
-  readonly details: {readonly reason: string} & Readonly<Record<string, unknown>>
+  readonly details: FailureDetails & {readonly reason: FailureReason}
   readonly hint?: Prose
 }
 
 interface Rule {
   readonly pattern: RegExp
   readonly kind: FailureKind
-  readonly reason: string
+  readonly reason: FailureReason
   /**
    * What to do next. It must be right for every message that matches, so a general pattern has no hint. A function
    * receives the named groups of the pattern.

@@ -29,3 +29,11 @@ export function logWrite(what: string, response: unknown): void {
   const isTask = typeof response === 'string' && response.startsWith('UPID:')
   if (!isTask) workLog()?.done.push(what)
 }
+
+/**
+ * True if a failure reports one of the failed reads in the log. Many services quote a cause in a new failure, which
+ * keeps its message, but would lose a marker.
+ */
+export function isCausedByRead(failed: Failure, {failedReads}: WorkLog): boolean {
+  return failedReads.some((read) => failed.message.includes(read.message))
+}

@@ -19,6 +19,7 @@ import {checkOverlap, parseSetOptions} from './set-flag.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 import type {FlagValues} from '../list-command.js'
 import {Secret} from '../../domain/text/secret.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** Values of a request that are not options of the container. */
 interface ContainerInputEnvironment extends InputEnvironment {
@@ -173,7 +174,7 @@ function parseFeatures(options: ContainerOptions): Result<Pick<ContainerSetup, '
   let {nesting} = options
   for (const {key, value} of (options.features ?? []).flatMap(splitPropertyString)) {
     const feature = (key === undefined ? `${value}=1` : `${key}=${normalBoolean(value)}`).trim()
-    const details = {field: 'feature', value: feature}
+    const details: FailureDetails = {field: 'feature', value: feature}
     if (!/^(?:force_rw_sys|fuse|keyctl|mknod|nesting)=[01]$|^mount=[\w; ]+$/.test(feature)) {
       const hint = 'Use nesting, fuse, keyctl, mknod, force_rw_sys or mount=nfs'
       return fail('usage', `invalid value for --feature: "${feature}"`, {hint, details})

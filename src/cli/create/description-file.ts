@@ -5,7 +5,7 @@ import {keysAt} from '../../config/format/known-keys.js'
 import {dictionary} from '../../domain/dictionary.js'
 import type {Values} from '../../config/format/parse-checked.js'
 import {problemsFailure} from '../../config/problem.js'
-import type {Failure} from '../../domain/failure.js'
+import {withDetails, type Failure} from '../../domain/failure.js'
 import {parseSize, type SizeUnit} from '../../domain/text/size.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
@@ -69,10 +69,7 @@ export function readGuestSpecs<T>(
 ): ResultAsync<Values<T>, Failure> {
   return safeTry(async function* () {
     const read = file === '-' ? readStdin(runtime) : readTextFile(path.resolve(runtime.cwd, file))
-    const content = yield* read.mapErr((failed) => ({
-      ...failed,
-      details: {...failed.details, field: '--file', value: file},
-    }))
+    const content = yield* read.mapErr((failed) => withDetails(failed, {field: '--file', value: file}))
 
     // Loaded late, because only commands with a file need the parser.
     const {parseEach} = await import('../../config/format/parse-checked.js')

@@ -7,7 +7,7 @@ import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
 import type {ApplySettings} from '../../services/resource/kind.js'
-import {titleOf, type ResourceReport} from '../../services/resource/report.js'
+import {titleOf} from '../../services/resource/report.js'
 import {runChange, type ChangeFlags} from '../change.js'
 import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
@@ -111,7 +111,7 @@ export abstract class ResourceCommand extends UndoableCommand {
 
 /** Adds the number of completed changes to a failure. */
 function withProgress(cause: Failure): Failure {
-  const {applied = [], planned} = cause.details as {applied?: readonly ResourceReport[]; planned?: number}
+  const {applied = [], planned} = cause.details ?? {}
   const progress = prose`${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: ${homelab`proxmox history`}`
   return {...cause, hint: sentences(cause.hint, progress)}
 }

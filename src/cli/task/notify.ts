@@ -89,8 +89,7 @@ function outcomeOf(result: TargetResult<TaskReport>): Outcome {
 
 function exitStatusOf(result: TargetResult<TaskReport>): string {
   if (result.ok) return result.value.exitStatus
-  const {exitStatus} = (result.error.details ?? {}) as {readonly exitStatus?: unknown}
-  return typeof exitStatus === 'string' ? exitStatus : ''
+  return result.error.details?.exitStatus ?? ''
 }
 
 function messageOf(result: TargetResult<TaskReport>): string {

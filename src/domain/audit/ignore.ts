@@ -4,6 +4,7 @@ import {findGuestsByName} from '../guest.js'
 import {closest} from '../text/suggest.js'
 import {AUDIT_CODES} from './codes.js'
 import type {Fault} from './finding.js'
+import type {FailureDetails} from '../failure-details.js'
 
 /** `doctor` and the autopilot report full disks in guests. The reason of such a rule is the mount point. */
 const CODES = [...AUDIT_CODES, 'guest-disk-full'] as const
@@ -21,7 +22,7 @@ export interface IgnoreRule {
 export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
   const [word = '', guest, ...rest] = text.split(':')
   const code = CODES.find((known) => known === word)
-  const details = {field: 'ignore', value: text}
+  const details: FailureDetails = {field: 'ignore', value: text}
   if (code === undefined) {
     const similar = closest(word, CODES)
     const hint = similar === undefined ? `The codes are: ${CODES.join(', ')}` : `Did you mean ${similar}?`

@@ -7,6 +7,7 @@ import {holdsDisksOf} from '../storage/storage.js'
 import {nodeNotFound} from '../node/node.js'
 import {attachedSeed} from '../guest-config/seed-volume.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
+import type {FailureDetails, FailureReason} from '../failure-details.js'
 
 /** Everything that decides whether a clone is possible. */
 export interface CloneFacts {
@@ -204,9 +205,9 @@ function parseDisks({type}: Guest, config: Readonly<Record<string, unknown>>): D
 }
 
 function refused(
-  reason: string,
+  reason: FailureReason,
   message: string,
-  {details, hint}: {readonly hint: Prose; readonly details?: Readonly<Record<string, unknown>>},
+  {details, hint}: {readonly hint: Prose; readonly details?: FailureDetails},
 ): Failure {
   return failure('refused', message, {hint, details: {reason, ...details}})
 }

@@ -1,6 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {prose, runOn} from '../text/advice.js'
+import type {FailureDetails} from '../failure-details.js'
 
 /** Content types of files: images to import, ISO images, container templates. */
 export type FileContent = 'import' | 'iso' | 'vztmpl'
@@ -66,7 +67,7 @@ export function normalFileName(name: string): string {
 export function storedName(content: FileContent, name: string): Result<string, Failure> {
   const {extensions, pattern, plural} = FILE_KINDS[content]
   const stored = normalFileName(name)
-  const details = {field: 'name', value: name}
+  const details: FailureDetails = {field: 'name', value: name}
   if (stored.length > MAX_NAME_LENGTH) {
     return fail(
       'usage',

@@ -3,6 +3,7 @@ import {fail, failure, type Failure} from '../failure.js'
 import {topicOf, guestNoun, type GuestType} from '../guest.js'
 import {closest} from '../text/suggest.js'
 import {homelab, prose} from '../text/advice.js'
+import type {FailureDetails} from '../failure-details.js'
 
 /** Type of a value (docs/proxmox/api.md, "Values in answers"). */
 type ConfigKind = 'boolean' | 'number' | 'text'
@@ -104,7 +105,7 @@ export function unknownKey(type: GuestType, key: string): Failure {
       : `a ${noun}'s configuration has ${name}0 to ${name}${highest}, and no "${key}"`,
     {
       hint: prose`${meant === undefined ? '' : `Did you mean ${meant}? `}See the keys that are set: ${homelab`proxmox ${topicOf(type)} config show NAME`}`,
-      details: {field: key, ...(meant !== undefined && {suggestion: meant})},
+      details: {field: key, ...(meant !== undefined && ({suggestion: meant} satisfies FailureDetails))},
     },
   )
 }

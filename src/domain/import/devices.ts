@@ -6,6 +6,7 @@ import {netValue, parseNetSpec, type NetSpec} from '../device/net-spec.js'
 import {fail, type Failure} from '../failure.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {SourceDisk, SourceNic, SourceVm} from './metadata.js'
+import type {FailureDetails} from '../failure-details.js'
 
 /** The user's choices for the devices of a source, by their slots there. */
 export interface DeviceChoices {
@@ -57,7 +58,7 @@ function bySlot(flag: string, example: string, values: readonly string[]): Resul
   const pairs: [string, string][] = []
   for (const value of values) {
     const [, slot, rest] = /^((?:ide|net|sata|scsi|virtio)\d+)=(.+)$/.exec(value) ?? []
-    const details = {field: flag, value}
+    const details: FailureDetails = {field: flag, value}
     if (slot === undefined || rest === undefined)
       return fail('usage', `invalid value for ${flag}: "${value}"`, {hint: `Use e.g. ${flag} ${example}`, details})
     if (pairs.some(([other]) => other === slot))

@@ -1,5 +1,5 @@
 import {isDamageInLog} from '../backup/damage.js'
-import type {Failure} from '../failure.js'
+import {hasTaskEnded, type Failure} from '../failure.js'
 import {wasKilled} from '../task/killed.js'
 
 /**
@@ -36,10 +36,10 @@ const NODE_FAULT =
  * tasks read the backup's data.
  */
 export function isBackupFault(failed: Failure): boolean {
-  const {details, kind, message, taskLog = []} = failed
+  const {kind, message, taskLog = []} = failed
   if (wasKilled(failed) && !isDamageInLog(failed)) return false
   if (kind === 'check-failed') return true
-  if (details?.['exitStatus'] === undefined || ENVIRONMENT_FAILURES.has(kind)) return false
+  if (!hasTaskEnded(failed) || ENVIRONMENT_FAILURES.has(kind)) return false
   return !NODE_FAULT.test([message, ...taskLog].join('\n'))
 }
 

@@ -5,6 +5,7 @@ import {closest} from '../text/suggest.js'
 import type {ZonedTime} from '../time/zone.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {homelab, prose} from '../text/advice.js'
+import type {FailureDetails} from '../failure-details.js'
 
 /** A snapshot of a guest. */
 export interface Snapshot {
@@ -105,7 +106,7 @@ function checkSnapshotName(
   {type, ...guest}: Pick<Guest, 'name' | 'type' | 'vmid'>,
   name: string,
 ): Result<string, Failure> {
-  const details = {field: 'name', value: name, vmid: guest.vmid}
+  const details: FailureDetails = {field: 'name', value: name, vmid: guest.vmid}
   if (isReserved(type, name)) {
     return fail('usage', `a snapshot of a ${guestNoun(type)} cannot be named "${name}": the name is reserved`, {
       hint: 'Choose another name',

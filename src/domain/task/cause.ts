@@ -2,10 +2,11 @@ import {dictionary} from '../dictionary.js'
 import {lockMeaning} from './locks.js'
 import {homelab, type Advice, type Prose} from '../text/advice.js'
 import {topicOf, type GuestType} from '../guest.js'
+import type {FailureDetails} from '../failure-details.js'
 
 interface CauseFacts {
   readonly reason: string
-  readonly details: Readonly<Record<string, unknown>>
+  readonly details: FailureDetails
   readonly hint?: Prose
   readonly upid: string
   readonly node: string

@@ -136,7 +136,7 @@ export class CommandAccess extends Service {
     const {path, privileges} = missing
     const facts = await ResultAsync.combine([this.held(path), this.pve.repository(GrantRepository).roles()] as const)
     return facts.match(
-      ([held, roles]) => ({
+      ([held, roles]): Failure => ({
         ...failed,
         hint: prose`${privileges.join(' or ')} is missing on ${path}. To grant it${toWhom(grantee)}: ${grantOf(missing, held, roles, grantee)}`,
         details: {...failed.details, reason: 'privilege-missing', path, privileges},

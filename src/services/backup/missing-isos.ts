@@ -1,14 +1,15 @@
 import {ok, type Result} from 'neverthrow'
 import {readDisk} from '../../domain/device/disks.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, hasReason, type Failure} from '../../domain/failure.js'
 import {readFileVolume} from '../../domain/file/file.js'
 import {isoDrives} from '../../domain/restore-test/adapt.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import type {PlacedRestore} from './restore-request.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 
 /** The failure reasons for a storage that a node does not have. Proxmox VE checks the login's privileges first. */
-const NO_STORAGE = new Set<unknown>(['storage-disabled', 'storage-not-on-node', 'storage-unknown'])
+const NO_STORAGE: readonly FailureReason[] = ['storage-disabled', 'storage-not-on-node', 'storage-unknown']
 
 /**
  * Plans to eject the ISO and seed images that the node lacks. Proxmox VE restores such a VM, but cannot start it. Fails
@@ -43,6 +44,6 @@ export async function isIsoMissing(pve: Pve, node: string, volume: string): Prom
   const file = readFileVolume(volume)
   if (file?.content !== 'iso') return false
   const listed = await pve.repository(NodeStorageRepository).volumes(node, file.storage, {content: 'iso'})
-  if (listed.isErr()) return NO_STORAGE.has(listed.error.details?.['reason'])
+  if (listed.isErr()) return hasReason(listed.error, NO_STORAGE)
   return !listed.value.some((stored) => stored.volume === volume)
 }

@@ -15,6 +15,7 @@ import {NO_SPACE_HINT} from '../storage/pool-guard.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
 export function wasRefused({details, message}: Failure): boolean {
@@ -81,7 +82,7 @@ export async function afterRollback(
   wasRunning: boolean,
 ): Promise<Failure> {
   const {node, type, vmid} = target
-  const details = {...failed.details, vmid, node, safetyCopy: copy.volume}
+  const details: FailureDetails = {...failed.details, vmid, node, safetyCopy: copy.volume}
   const log = failed.upid === undefined ? '' : fullLogHint(failed.upid)
   if (rollback.isOk()) {
     const otherBackup = sentences(log, prose`To choose another backup: ${homelab`proxmox backup list ${vmid}`}`)

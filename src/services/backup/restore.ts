@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {fail, failure, hasTaskEnded, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
 import type {Difference} from '../../domain/backup/differences.js'
 
@@ -245,7 +245,7 @@ export class BackupRestoreService extends Service {
     }
 
     // Without an exit status, the task may still be writing to the disks.
-    if (copy !== undefined && failed.details?.['exitStatus'] !== undefined) {
+    if (copy !== undefined && hasTaskEnded(failed)) {
       const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
       return afterRollback(this.pve, failed, undone, target, copy, running)
     }
@@ -274,9 +274,7 @@ export class BackupRestoreService extends Service {
     // its snapshots.
     if (type === 'lxc' && left.isOk() && left.value['lock'] === undefined) {
       const started = running ? await this.power.power('start', target, {}, waitOptions) : ok()
-      return started
-        .map(() => `is unchanged${again}`)
-        .mapErr((failed) => ({...failed, details: {...failed.details, restored: true}}))
+      return started.map(() => `is unchanged${again}`).mapErr((failed) => withDetails(failed, {restored: true}))
     }
 
     const isGone = left.isErr() && left.error.kind === 'not-found'

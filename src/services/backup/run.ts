@@ -1,6 +1,6 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {excludedDisks, type ExcludedDisk} from '../../domain/backup/coverage.js'
-import {failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -22,6 +22,7 @@ import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** How many times a backup follows a migrating guest to another node. */
 const MAX_MOVES = 4
@@ -156,7 +157,7 @@ export class BackupRunService extends Service {
         if (adopted.isOk() && adopted.value === undefined) return this.#attempt(guest, request, options, onBusy)
         return adopted
           .map((found) => complete(found ?? 'moved'))
-          .mapErr((failed) => ({...failed, details: {...failed.details, adopted: true}}))
+          .mapErr((failed) => withDetails(failed, {adopted: true}))
       }
 
       if (running[0] !== undefined) return join(running[0].upid)
@@ -250,7 +251,13 @@ function locked(guest: Guest, lock: string, heldBy: string | undefined): Failure
       : prose`Another operation (${lock}) is running, or was interrupted. To list tasks: ${homelab`proxmox task list --guest ${guest.vmid}`}`
   return failure('locked', `${guestLabel(guest)} is locked (${lock}) and cannot be backed up`, {
     hint: prose`${over}. To remove the lock: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`}`,
-    details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node, ...(heldBy !== undefined && {heldBy})},
+    details: {
+      reason: 'guest-locked',
+      lock,
+      vmid: guest.vmid,
+      node: guest.node,
+      ...(heldBy !== undefined && ({heldBy} satisfies FailureDetails)),
+    },
   })
 }
 

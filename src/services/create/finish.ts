@@ -33,6 +33,7 @@ import {importWrites, PoolGuard, type TaskWrites} from '../storage/pool-guard.js
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {withInheritedVariables} from '../../domain/create/variables.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -533,6 +534,6 @@ function removal({type, vmid}: FreshGuest): Prose {
   return homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`
 }
 
-function failureDetails({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): Record<string, unknown> {
+function failureDetails({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): FailureDetails {
   return {...cause.details, vmid, name, node, failedStep: at, done}
 }

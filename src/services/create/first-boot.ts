@@ -23,12 +23,13 @@ import {waitForCloudInit, type FirstBoot} from './cloud-init-wait.js'
 import {seedStorage} from './first-boot-checks.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 type Config = Readonly<Record<string, unknown>>
 
 const LOG_FILE = '/var/log/cloud-init-output.log'
 /** User data runs only once, so `--if-not-exists` cannot repair a failure with these details. */
-export const CANNOT_RESUME = {reason: 'first-boot-failed'}
+export const CANNOT_RESUME: FailureDetails = {reason: 'first-boot-failed'}
 
 /**
  * Uploads the seed image of a stopped VM, and puts it in the place of the cloud-init drive. The VM must be fully

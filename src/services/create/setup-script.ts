@@ -144,7 +144,7 @@ function recordEnd(
     ignoreFailure(await record('failed'), 'the next command reads the exit code in the container')
     const log = await readLog(container, script).unwrapOr(new Uint8Array())
     return err(scriptFailure(end, log, script.userData))
-  }).mapErr((failed) => ({
+  }).mapErr((failed): Failure => ({
     ...failed,
     hint: sentences(failed.hint, scriptLogHint(container)),
     details: {...failed.details, logFile: SCRIPT_LOG},

@@ -1,5 +1,5 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, hasTaskEnded, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
@@ -255,9 +255,9 @@ export class NewGuestService extends Service {
 }
 
 function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: CreationTask, vmid: number): Failure {
-  const detailed = {...failed, details: {...failed.details, vmid, name, node}}
+  const detailed = withDetails(failed, {vmid, name, node})
   // A restore reports its remains itself, and other tasks remove the guest if they fail.
-  if (!hasFilledPool(failed) || leavesRemains || failed.details?.['exitStatus'] !== undefined) return detailed
+  if (!hasFilledPool(failed) || leavesRemains || hasTaskEnded(failed)) return detailed
   const remove = homelab`proxmox ${topicOf(writes.type)} delete ${vmid}`
   return {...detailed, hint: prose`${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
 }

@@ -1,5 +1,5 @@
 import {errAsync, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, wasChangeMade, withDetails, type Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
 import {diskAt, type GuestDisk} from '../../domain/device/disks.js'
 import {nicAt, type GuestNic} from '../../domain/device/nics.js'
@@ -129,7 +129,7 @@ export class DeviceChanges extends Service {
         commands: commands.map((command) => ({node: guest.node, command})),
         apply: (options) =>
           retryIfLocked(() => this.apply(target, planned, options)).orElse((failed) =>
-            mayFollow && isGuestNotOnNode(failed) && failed.details?.['done'] !== true
+            mayFollow && isGuestNotOnNode(failed) && !wasChangeMade(failed)
               ? this.open(guest.type, `vmid=${guest.vmid}`)
                   .andThen((now) => (now.guest.node === guest.node ? errAsync(failed) : this.planFor(now, make, false)))
                   .andThen((again) => again.apply(options))
@@ -175,7 +175,7 @@ export class DeviceChanges extends Service {
 
       const task = upid === undefined ? undefined : yield* guard.waitOk(upid, what)
       // `done` keeps the callers from sending the change again.
-      const afterChange = (failed: Failure): Failure => ({...failed, details: {...failed.details, done: true}})
+      const afterChange = (failed: Failure): Failure => withDetails(failed, {done: true})
       const now = yield* this.read(guest).mapErr(afterChange)
       const after = yield* finish(now).mapErr(afterChange)
       return ok({...change, node: now.guest.node, changed: true, ...after, ...defined({task})})

@@ -6,6 +6,7 @@ import {refusedOptions, type PlannedOptions, type RefusedOption} from '../../rep
 import {isDescribed, objectionWarning} from '../../repositories/parameter-errors.js'
 import {Service} from '../service.js'
 import {ReleaseGate} from '../access/release.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 
 const MANUALS = {
   qemu: 'https://pve.proxmox.com/pve-docs/qm.conf.5.html',
@@ -40,7 +41,8 @@ export class OptionCheck extends Service {
     )
     return fail('invalid-parameter', message.join('; '), {
       hint: `Correct ${problems.map(({field}) => field).join(' and ')}. All options are described in ${MANUALS[planned.type]}`,
-      details: {...first, problems},
+      // Here the JSON has a phrase as its `reason`, and not a code. Nothing decides by it.
+      details: {...first, reason: first.reason as FailureReason, problems},
     })
   }
 }

@@ -1,6 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
-import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {failAsync, failure, hasReason, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {
   parseNics,
@@ -22,6 +22,7 @@ import {withRemedy} from '../shell/agent.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {Service} from '../service.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 
 export interface GuestAddresses {
   /** The matching addresses, the most useful first. */
@@ -104,7 +105,7 @@ export class AddressService extends Service {
  * Reasons why a guest cannot report its addresses. Any other failure concerns the server or the login, and is passed
  * on.
  */
-const UNREPORTED_REASONS: ReadonlySet<unknown> = new Set([
+const UNREPORTED_REASONS: readonly FailureReason[] = [
   'agent-command-disabled',
   'agent-fell-silent',
   'agent-frozen',
@@ -113,11 +114,11 @@ const UNREPORTED_REASONS: ReadonlySet<unknown> = new Set([
   'agent-refused',
   'not-running',
   'release',
-])
+]
 
 /** True if the guest cannot report its addresses, although the server and the login work. */
 export function isUnreported(why: Failure): boolean {
-  return UNREPORTED_REASONS.has(why.details?.reason)
+  return hasReason(why, UNREPORTED_REASONS)
 }
 
 function fromConfiguration(

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
@@ -87,6 +87,6 @@ export class PowerOutcome extends Service {
     const ended = await this.tasks.waitOk(start.upid, `start of ${guestLabel(guest)} after its shutdown`, options)
     if (ended.isOk() || isAlreadyRunning(ended.error)) return ok(true)
     // The VM was shut down, so the reboot must not be repeated.
-    return err({...ended.error, details: {...ended.error.details, done: true}})
+    return err(withDetails(ended.error, {done: true}))
   }
 }

@@ -13,6 +13,7 @@ import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {type Plan, makePlan} from '../operation/plan.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** Result of unlocking a guest; `lock` is the removed lock. */
 export interface UnlockChange extends GuestChange {
@@ -102,7 +103,7 @@ export class UnlockService extends Service {
   #obstacle(guest: Guest, lock: string, upids: readonly string[], seesAll: boolean): Failure | undefined {
     const [upid] = upids
     const label = guestLabel(guest)
-    const details = {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node}
+    const details: FailureDetails = {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node}
     if (upid !== undefined) {
       return failure('refused', `${label} is locked (${lock}) by a running task`, {
         hint: prose`To wait for the task: ${homelab`proxmox task wait ${upid}`}; to stop it: ${homelab`proxmox task stop ${upid}`}`,

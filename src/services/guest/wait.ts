@@ -23,6 +23,7 @@ import {reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {AddressFilter} from '../../domain/guest/address.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
 
 /** The conditions to wait for. */
 export interface WaitRequest {
@@ -232,7 +233,7 @@ export class WaitService extends Service {
     }
   }
 
-  private failed(wait: Wait, why: string, reason = 'impossible'): Failure {
+  private failed(wait: Wait, why: string, reason: FailureReason = 'impossible'): Failure {
     return failure('check-failed', `cannot wait for ${guestLabel(wait.guest)}: ${why}`, {
       ...defined({hint: wait.verdicts.find(({hint}) => hint !== undefined)?.hint}),
       details: this.details(wait, reason),
@@ -247,7 +248,7 @@ export class WaitService extends Service {
     })
   }
 
-  private details(wait: Wait, reason: string): Readonly<Record<string, unknown>> {
+  private details(wait: Wait, reason: FailureReason): FailureDetails {
     const {vmid, node} = wait.guest
     return {reason, vmid, node, status: wait.status, waitedSeconds: this.waited(wait), conditions: reports(wait)}
   }

@@ -5,6 +5,7 @@ import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeCandidate, Placement} from '../../domain/placement/placement.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
 
 /**
  * Returns the requested node, or the best one.
@@ -49,7 +50,7 @@ export function checkNode(
       guest === undefined
         ? failure('node-offline', `cannot reach node ${named}: ${reason}`, {
             hint: prose`See: ${homelab`proxmox node list`}`,
-            details: {node: named, reason},
+            details: rejectionDetails(named, reason),
           })
         : cannotTake('node-offline', named, guest, reason),
     )
@@ -75,7 +76,7 @@ export function withClassHint(failed: Failure, boundBy: string | undefined): Fai
 function cannotTake(kind: FailureKind, node: string, guest: string, reason: string): Failure {
   return failure(kind, `node ${node} cannot take "${guest}": ${reason}`, {
     hint: OMIT_NODE,
-    details: {node, reason},
+    details: rejectionDetails(node, reason),
   })
 }
 
@@ -94,4 +95,9 @@ function noEligibleNode(guest: string, {rejected}: Placement<NodeCandidate>): Fa
       details: {rejected},
     },
   )
+}
+
+/** For a rejected node, the JSON has a phrase as its `reason`, and not a code. Nothing decides by it. */
+function rejectionDetails(node: string, phrase: string): FailureDetails {
+  return {node, reason: phrase as FailureReason}
 }

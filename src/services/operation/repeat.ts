@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {wasChangeMade, type Failure} from '../../domain/failure.js'
 import {LOCK_ATTEMPTS} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
@@ -143,5 +143,5 @@ export function retryIfLocked<T>(
  * guest later.
  */
 function gotNoLock(failed: Failure): boolean {
-  return isLockTimeout(failed) && failed.upid !== undefined && failed.details?.['done'] !== true
+  return isLockTimeout(failed) && failed.upid !== undefined && !wasChangeMade(failed)
 }

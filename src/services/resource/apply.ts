@@ -1,6 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
-import type {Failure} from '../../domain/failure.js'
+import {withDetails, type Failure} from '../../domain/failure.js'
 import type {Desired, Resource} from '../../domain/resource/resource.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -87,7 +87,7 @@ export class ApplyService extends Service {
       const remaining = reports.filter((report) => differs(report) || report.pending !== undefined)
       const changed = execution.done.length + waiting.length > 0
       return ok({ok: !remaining.some(differs), changed, applied: applied(), restarted: waiting.map(titleOf), remaining})
-    }).mapErr((cause) => ({...cause, details: {...cause.details, applied: applied(), planned: context.changes.length}}))
+    }).mapErr((cause) => withDetails(cause, {applied: applied(), planned: context.changes.length}))
   }
 }
 

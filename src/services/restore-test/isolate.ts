@@ -9,6 +9,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {setArgv} from '../node/node-shell.js'
 import {ConfigService} from '../guest-config/config.js'
 import {onNode, type TestAccess} from './scripts.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** What became of the unknown keys of a test guest. */
 export interface Isolation {
@@ -60,7 +61,7 @@ export function isolateGuest(
         'refused',
         `${guestLabel(guest)} was not started, because it is not isolated: ${reasons.join('; ')}`,
         {
-          details: {connections: found, ...(refused.length > 0 && {unknownKeys: refused})},
+          details: {connections: found, ...(refused.length > 0 && ({unknownKeys: refused} satisfies FailureDetails))},
         },
       )
     }
@@ -74,7 +75,7 @@ export function isolateGuest(
 
 /** Returns the unknown keys because of which `isolateGuest` has failed. */
 export function refusedKeys({details}: Failure): readonly string[] {
-  return (details?.['unknownKeys'] ?? []) as string[]
+  return details?.unknownKeys ?? []
 }
 
 /**

@@ -3,7 +3,7 @@ import {agentCommand} from '../../domain/text/shell-words.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {byteText} from '../../domain/text/bytes.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {failure, hasReason, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
@@ -13,6 +13,7 @@ import {checkDeadline, reportAnswer, type WaitOptions} from '../operation/wait-o
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 
 /** Maximum size of a command's input; limit of `input-data` in `POST …/agent/exec`. */
 export const MAX_INPUT_BYTES = 64 * 1024
@@ -36,13 +37,7 @@ const FIRST_POLL_MS = 40
 const MAX_POLL_MS = 2000
 /** How long to retry while the agent is busy or cannot be reached. */
 const UNRESPONSIVE_MS = 30_000
-const SILENT: ReadonlySet<unknown> = new Set([
-  'agent-fell-silent',
-  'agent-not-answering',
-  'lost',
-  'not-connected',
-  'proxy',
-])
+const SILENT: readonly FailureReason[] = ['agent-fell-silent', 'agent-not-answering', 'lost', 'not-connected', 'proxy']
 
 /** Sends commands to the guest agents of VMs. */
 export class AgentService extends Service {
@@ -143,7 +138,7 @@ export class AgentService extends Service {
         if (exited) return ok({pid, ...rest})
       } else if (state.error.kind === 'interrupted' || waitOptions.signal?.aborted === true) {
         return err(goesOn(failure('interrupted', `interrupted while waiting for process ${pid}`), vm, pid))
-      } else if (!SILENT.has(state.error.details?.reason) || awakeTime(this.clock) - heard > UNRESPONSIVE_MS) {
+      } else if (!hasReason(state.error, SILENT) || awakeTime(this.clock) - heard > UNRESPONSIVE_MS) {
         return err(unknownResult(state.error, vm, pid))
       }
     }

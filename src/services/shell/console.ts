@@ -13,6 +13,7 @@ import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
 import {PromptWatch} from './prompt-watch.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** The user's terminal, as a console session uses it. */
 export interface ConsoleStreams {
@@ -209,7 +210,7 @@ export class ConsoleService extends Service {
     const log = await readUpid(upid).asyncAndThen((read) => this.taskList.log(read))
     const lines = log.unwrapOr([])
     const message = `${what} rejected the login`
-    const extras = {upid, taskLog: lines, details: {reason: 'ticket-refused'}}
+    const extras = {upid, taskLog: lines, details: {reason: 'ticket-refused'} satisfies FailureDetails}
     return user.includes('!')
       ? failure('authentication', message, {
           ...extras,

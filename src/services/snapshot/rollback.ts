@@ -126,7 +126,7 @@ export class SnapshotRollbackService extends Service {
       const settled = await this.#settle(plan, waitOptions)
       return settled
         .map((now) => ({...change, status: now, task: task.value}))
-        .mapErr((failed) => ({
+        .mapErr((failed): Failure => ({
           ...failed,
           message: `${guestLabel(guest)} was rolled back to ${name}, but ${isOutcomeUnknown(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
           details: {...failed.details, rolledBack: true, snapshot: name},

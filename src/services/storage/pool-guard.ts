@@ -1,5 +1,5 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
-import {failure, type Failure} from '../../domain/failure.js'
+import {failure, hasTaskEnded, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {GuestType} from '../../domain/guest.js'
 import {POOL_FILLED, POOL_RISK, PoolWatch, stopReserve} from '../../domain/storage/pool-watch.js'
@@ -15,6 +15,7 @@ import {KilledTaskCleanup} from './killed-task.js'
 import {isThick} from './check.js'
 import {importTargets} from '../../domain/device/disks.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** A volume that a task fills with data. */
 export interface WrittenVolume {
@@ -100,11 +101,11 @@ export class PoolGuard extends Service {
         },
       })
       const failed = ended.isErr() ? ended.error : undefined
-      if (failed !== undefined && failed.details?.['exitStatus'] === undefined) {
+      if (failed !== undefined && !hasTaskEnded(failed)) {
         if (this.writes.isStoppedByCaller === true || !this.#warnUnwatched()) return err(failed)
         // Waiting again would report OK for a task that fills the pool.
         const hint = prose`The task is still running. To stop it: ${homelab`proxmox task stop ${upid}`}`
-        const details = {...failed.details, unwatched: true}
+        const details: FailureDetails = {...failed.details, unwatched: true}
         return err(this.writes.neverStops === true ? failed : {...failed, hint, details})
       }
 

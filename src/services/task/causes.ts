@@ -17,13 +17,14 @@ import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js
 import {classifyTaskExit} from '../../repositories/failure-from-request.js'
 import {classifyError, type ErrorClassification} from '../../repositories/failure-rules.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 
 const LOG_LINES_ON_FAILURE = 10
 /**
  * Generic reasons that only point to another cause. The vague ones are still reported if nothing more specific is found.
  */
-const VAGUE: ReadonlySet<string> = new Set(['archive-unreadable', 'program-failed', 'qemu-start-failed'])
-const GENERIC_REASONS: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
+const VAGUE: ReadonlySet<FailureReason> = new Set(['archive-unreadable', 'program-failed', 'qemu-start-failed'])
+const GENERIC_REASONS: ReadonlySet<FailureReason> = new Set([...VAGUE, 'see-log', 'task-failed'])
 const MIGRATION_TASKS: ReadonlySet<string> = new Set(['hamigrate', 'qmigrate', 'vzmigrate'])
 const UNPACKING_TASKS: ReadonlySet<string> = new Set(['qmrestore', 'vzcreate', 'vzrestore'])
 

@@ -241,7 +241,7 @@ export class TemplateRefreshService extends Service {
 
     return checkRebuildable(config)
       .map(() => ({...judged, reason}) as const)
-      .mapErr((failed) => ({
+      .mapErr((failed): Failure => ({
         ...failed,
         message: `${guestLabel(guest)} cannot be rebuilt: ${failed.message}`,
         details: {...failed.details, vmid: guest.vmid, node: guest.node},

@@ -239,7 +239,12 @@ describe('untrusted text from servers and guests', () => {
     const written: string[] = []
     const stream = {isTTY: false, write: (text: Uint8Array | string) => void written.push(String(text))}
     const runtime = {env: {}, now: () => 0, stderr: stream, stdout: stream} as unknown as Runtime
-    const failed = failure('not-found', hostile, {hint: hostile, upid: hostile, taskLog: [hostile], details: {hostile}})
+    const failed = failure('not-found', hostile, {
+      hint: hostile,
+      upid: hostile,
+      taskLog: [hostile],
+      details: {value: hostile},
+    })
     await reportFailure(failed, runtime, false)
     await reportFailure(failed, runtime, true)
     await reportLine('warning', hostile, runtime)

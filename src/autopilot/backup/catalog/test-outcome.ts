@@ -1,6 +1,6 @@
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
-import type {Failure} from '../../../domain/failure.js'
+import {withDetails, type Failure} from '../../../domain/failure.js'
 import type {GuestRef} from '../../../domain/guest.js'
 import {currentTest, type TestRecord} from '../../../domain/restore-test/recorded.js'
 import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
@@ -21,7 +21,7 @@ const NOT_TESTABLE = 'not-testable'
  * unchanged, so that the test is retried.
  */
 export function notTestable(failed: Failure): Failure {
-  return isUnreachableFailure(failed) ? failed : {...failed, details: {...failed.details, reason: NOT_TESTABLE}}
+  return isUnreachableFailure(failed) ? failed : withDetails(failed, {reason: NOT_TESTABLE})
 }
 
 /** True if the failure of a restore test says nothing about the backup. */

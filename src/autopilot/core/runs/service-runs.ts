@@ -7,7 +7,7 @@ import {isUnreachableFailure, newRunId, outcomeOf, type StepOutcome} from '../se
 import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
 import {defined} from '../../../domain/defined.js'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../../domain/text/lines.js'
@@ -17,6 +17,7 @@ import type {Autopilot} from '../autopilot.js'
 import {alertAdvice, nextStep} from '../alert.js'
 import {causeOfStep, reportedOutage} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
+import type {FailureDetails} from '../../../domain/failure-details.js'
 
 const LOCK_POLL_MS = 1000
 
@@ -349,10 +350,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       else if (endsProblem)
         outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
     })
-    return result.mapErr((failed) => ({
-      ...failed,
-      details: {...failed.details, run, outcome},
-    }))
+    return result.mapErr((failed) => withDetails(failed, {run, outcome}))
   }
 }
 
@@ -383,10 +381,11 @@ function withFailure(
   progress: Omit<StepFailure, 'message'> | undefined,
   {details = {}, hint, kind, message}: Failure,
 ): StepFailure {
-  const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
-  const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
+  const text = (key: keyof FailureDetails): string | undefined =>
+    typeof details[key] === 'string' ? details[key] : undefined
+  const cause = {reason: details.reason, node: details.node, storage: details.storage, dependency: text('dependency')}
   const mayBeStale = kind === 'locked' && details['heldBy'] === undefined
-  const lockedVmid = mayBeStale && typeof details['vmid'] === 'number' ? details['vmid'] : undefined
+  const lockedVmid = mayBeStale ? details['vmid'] : undefined
   return defined({
     ...progress,
     kind,

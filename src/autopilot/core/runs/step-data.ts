@@ -1,5 +1,6 @@
 import type {FailureKind} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {FailureReason} from '../../../domain/failure-details.js'
 
 /**
  * The data that each kind of run records for its steps. The file that implements a kind adds its entry with
@@ -19,7 +20,7 @@ export interface StepFailure {
   readonly message?: string
   readonly hint?: Prose
   /** A code for the cause, such as `storage-inactive`. */
-  readonly reason?: string
+  readonly reason?: FailureReason
   /** The node, storage or required service that caused the failure. */
   readonly node?: string
   readonly storage?: string

@@ -1,4 +1,5 @@
-import type {Failure, FailureKind} from '../../../domain/failure.js'
+import {hasReason, withDetails, type Failure, type FailureKind} from '../../../domain/failure.js'
+import type {FailureReason} from '../../../domain/failure-details.js'
 
 /**
  * The result of one step of a job. `unknown` means that the step may or may not have completed, for example after an
@@ -9,18 +10,18 @@ export type StepOutcome = 'failed' | 'missed' | 'ok' | 'unknown'
 const UNDECIDED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unknown', 'terminated', 'timeout'])
 
 const UNREACHABLE_KINDS: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
-const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
+const UNREACHABLE_REASONS: readonly FailureReason[] = [
   'backup-job',
   'dependency-down',
   'folder-away',
   'restore-open',
   'storage-inactive',
   'storage-not-online',
-])
+]
 
 /** True if a failure only means that a cluster, host or storage was unreachable, disconnected or busy. */
-export function isUnreachableFailure({details, kind}: Failure): boolean {
-  return UNREACHABLE_KINDS.has(kind) || UNREACHABLE_REASONS.has(details?.['reason'])
+export function isUnreachableFailure(failed: Failure): boolean {
+  return UNREACHABLE_KINDS.has(failed.kind) || hasReason(failed, UNREACHABLE_REASONS)
 }
 
 /**
@@ -28,7 +29,7 @@ export function isUnreachableFailure({details, kind}: Failure): boolean {
  * only about the dependency.
  */
 export function causedBy(dependency: string, failed: Failure): Failure {
-  return {...failed, details: {...failed.details, reason: 'dependency-down', dependency}}
+  return withDetails(failed, {reason: 'dependency-down', dependency})
 }
 
 export function outcomeOf(kind: FailureKind): StepOutcome {

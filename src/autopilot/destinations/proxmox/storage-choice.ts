@@ -6,6 +6,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {ADD_STORAGE, NO_STORAGE} from '../../core/settings/target.js'
+import type {FailureDetails} from '../../../domain/failure-details.js'
 
 /**
  * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
@@ -39,7 +40,7 @@ export function backupStorage(
     if (path !== undefined && storageAt(definitions, path) === undefined)
       return err({...noStorage(node, usable), hint: ADD_STORAGE})
     const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
-    return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE}})})
+    return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE} satisfies FailureDetails})})
   })
 }
 

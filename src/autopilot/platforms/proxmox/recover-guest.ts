@@ -1,6 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {isDamageInLog} from '../../../domain/backup/damage.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, hasTaskEnded, type Failure} from '../../../domain/failure.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import {guestLabel, type Guest, type GuestType} from '../../../domain/guest.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -50,7 +50,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
     const guest: Guest = {vmid, type, node, status: 'stopped', template: false, tags: []}
     if (ended?.isErr() === true) {
       // Without an exit status, the task has not failed: it is still running, or it has filled the pool.
-      if (ended.error.details?.['exitStatus'] === undefined) return err(ended.error)
+      if (!hasTaskEnded(ended.error)) return err(ended.error)
       yield* deleteRemains(attempt, guest)
     }
 
@@ -85,8 +85,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true
     const restored = await plan.apply(options)
-    if (restored.isOk() || restored.error.details?.['exitStatus'] === undefined || !isDamageInLog(restored.error))
-      return restored
+    if (restored.isOk() || !hasTaskEnded(restored.error) || !isDamageInLog(restored.error)) return restored
     const cleaned = await deleteRemains(attempt, guest)
     if (cleaned.isErr()) return restored
     hasBegun = false

@@ -92,8 +92,8 @@ function needsOtherFlags({details = {}, hint, kind}: Failure): boolean {
   if (hint === OTHER_STORAGE) return true
   if (kind === 'vmid-conflict') return true
   // With a VMID, the guest was restored under another name, and the hint renames it.
-  if (kind === 'already-exists') return 'names' in details && !('vmid' in details)
-  if (kind === 'no-capacity') return 'rejected' in details || details['field'] === 'vmids'
+  if (kind === 'already-exists') return details.names !== undefined && details.vmid === undefined
+  if (kind === 'no-capacity') return details.rejected !== undefined || details['field'] === 'vmids'
   return details['reason'] === 'address-taken' || details['reason'] === 'storage-not-on-node'
 }
 

@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
@@ -187,8 +187,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     }
 
     const chosen = await backupToTest(autopilot, service, this.recordedTests(service))
-    if (chosen.isErr())
-      return unstarted(notTestable({...chosen.error, details: {...chosen.error.details, phase: 'choose'}}))
+    if (chosen.isErr()) return unstarted(notTestable(withDetails(chosen.error, {phase: 'choose'})))
     const backup = chosen.value
     // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
     // service.
@@ -235,7 +234,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     }
 
     const subject = {backup: backup.id, ...defined({place: backup.place})}
-    if (proof.isErr()) return err({...proof.error, details: {...proof.error.details, ...subject}})
+    if (proof.isErr()) return err(withDetails(proof.error, {...subject}))
     return proof.map((passed) => ({
       service: name,
       result: (tester ?? sandbox) ? 'booted' : 'restored',

@@ -7,7 +7,7 @@ import {AddressService} from '../../../../src/services/guest/addresses.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('addresses in a list', () => {
-  const reasons = [undefined, 'agent-not-configured', 'agent-not-answering', 'other', 'other', 'other']
+  const reasons = [undefined, 'agent-not-configured', 'agent-not-answering', 'other', 'other', 'other'] as const
   const guests = reasons.map((_, vmid) => ({vmid, name: `g${vmid}`, type: 'qemu', status: 'running'}) as Guest)
   const noted = async (count: number, type: 'lxc' | 'qemu' = 'qemu') => {
     const notes: string[] = []

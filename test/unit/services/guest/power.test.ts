@@ -10,6 +10,7 @@ import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {GuestRepository, QemuRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
+import type {FailureReason} from '../../../../src/domain/failure-details.js'
 
 const db = {vmid: 100, name: 'db', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []} as const
 const SHUTDOWN = 'UPID:pve1:000007D0:00002A62:65000000:qmshutdown:100:root@pam:'
@@ -27,7 +28,7 @@ function powerOn(release: string, {haManaged = false, status = 'running'} = {}) 
 
 describe('power of guests', () => {
   const task = (type: string) => `UPID:pve1:000007D1:00002A63:65000001:${type}:100:root@pam:`
-  const not = (reason: string) => failure('conflict', 'no', {details: {reason}})
+  const not = (reason: FailureReason) => failure('conflict', 'no', {details: {reason}})
 
   interface World {
     /** The guest's status at each poll; the last one repeats. */

@@ -7,6 +7,7 @@ import {connectVerified, UntrustedCertificate, type Trust} from '../../../notifi
 import type {Chunks} from '../../../core/programs/streams.js'
 import {esxiUrl, type EsxiHost} from '../settings.js'
 import {ThrownFailure} from './thrown.js'
+import type {FailureDetails} from '../../../../domain/failure-details.js'
 
 const CONNECT_MS = 15_000
 const IDLE_MS = 300_000
@@ -86,7 +87,7 @@ export function readBody(
  * the request.
  */
 export function brokenConnection({address}: Server, error: unknown, signal: AbortSignal | undefined): Failure {
-  const details = {isSent: true}
+  const details: FailureDetails = {isSent: true}
   if (signal?.aborted === true) return failure('interrupted', 'interrupted', {details})
   return failure('unreachable', `the connection to ${address} broke: ${reasonOf(error)}`, {details})
 }

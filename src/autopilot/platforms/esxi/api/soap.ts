@@ -1,6 +1,7 @@
 import {DOMParser, onErrorStopParsing, type Element} from '@xmldom/xmldom'
 import {Result} from 'neverthrow'
 import {failure, type Failure, type FailureKind} from '../../../../domain/failure.js'
+import type {FailureDetails} from '../../../../domain/failure-details.js'
 
 const MAX_MESSAGE_LENGTH = 300
 
@@ -115,7 +116,7 @@ export const FREE_LICENSE = 'the free license of ESXi refuses changes through th
  * @param action the action that failed, such as `start web`
  */
 export function faultFailure(action: string, fault: string, message: string | undefined): Failure {
-  const details = {fault}
+  const details: FailureDetails = {fault}
   if (fault === 'RestrictedVersion')
     return failure('not-supported', `cannot ${action}: ${FREE_LICENSE}`, {
       hint: 'Use the ESXi Host Client. With this license, the autopilot can monitor VMs and back up VMs that are powered off',

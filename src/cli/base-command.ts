@@ -3,7 +3,7 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {ContextSettings} from '../config/configuration.js'
 import type {AppEnvironment} from '../config/locations.js'
 import type {FilteredList} from '../domain/access/filtered-lists.js'
-import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
+import {EXIT_CODES, exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
 import type {TaskReport} from '../domain/task/task.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
@@ -440,11 +440,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const first = await this.interruption.orStopped(work)
     if (first !== 'grace-over') return first
     work.catch(() => {})
-    this.onClose(() =>
-      this.runtime.exit(
-        this.interruption.stopped === 'terminated' ? 143 : this.interruption.stopped === 'interrupted' ? 130 : 0,
-      ),
-    )
+    this.onClose(() => {
+      const {stopped} = this.interruption
+      const isSignal = stopped === 'interrupted' || stopped === 'terminated'
+      this.runtime.exit(isSignal ? EXIT_CODES[stopped] : 0)
+    })
     throw new CommandError(this.interruption.asFailure())
   }
 

@@ -2,7 +2,7 @@ import {defined} from '../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../domain/failure.js'
 import {nativeScript, type NativeLine} from '../domain/guest/native-command.js'
 import {formatDuration} from '../domain/time/duration.js'
-import {fanOut, targetResult, type TargetResult} from '../services/operation/fan-out.js'
+import {fanOut, successfulValues, targetResult, type TargetResult} from '../services/operation/fan-out.js'
 import type {BaseCommand} from './base-command.js'
 import {failedText, resultsOf, showResults, type Results} from './output/results.js'
 import {withWorkDone} from './work-done.js'
@@ -22,6 +22,7 @@ import type {
   warningsFlag,
 } from './flags.js'
 import type {FlagValues} from './list-command.js'
+import {compact} from '../domain/compact.js'
 
 /** Flags that commands for changes have in common; each declares those that make sense for it. */
 export type ChangeFlags = Partial<
@@ -128,7 +129,7 @@ export async function runChanges<T, P extends object, D extends TaskResult>(
   flags: ChangeFlags,
   text: ChangeText<NoInfer<P>, NoInfer<D>, NoInfer<T>>,
 ): Promise<ChangeOutput<P, D>> {
-  return new Change(command, change, flags, text).carryOut()
+  return new Change(command, change, flags, text).run()
 }
 
 /** Passes existing plans to `runChanges`. */
@@ -142,7 +143,7 @@ export function plannedTogether<P extends object, D extends TaskResult>(
 
 class Change<T, P extends object, D extends TaskResult> {
   readonly #planned = new Map<T, PlannedTarget<T, P, D>>()
-  readonly #done = new Map<T, TargetResult<D>>()
+  readonly #results = new Map<T, TargetResult<D>>()
   readonly #seconds = new Map<D, number>()
 
   constructor(
@@ -152,28 +153,42 @@ class Change<T, P extends object, D extends TaskResult> {
     private readonly text: ChangeText<P, D, T>,
   ) {}
 
-  async carryOut(): Promise<ChangeOutput<P, D>> {
+  async run(): Promise<ChangeOutput<P, D>> {
     const {change, command, flags, text} = this
-    const {'dry-run': isPreview = false, 'print-native': isNative = false, yes: isAgreed = false} = flags
     const [only] = change.several ? [] : change.targets
-    const asks = text.question !== undefined && !isAgreed
-    // Plan all targets now if the plans are needed first. Otherwise each change is planned just before it is made.
-    if (isPreview || isNative || asks || change.review !== undefined || only !== undefined) {
-      await this.fanOut(change.targets, (target) => this.plan(target))
-      const planned = change.targets.flatMap((target) => this.#planned.get(target) ?? [])
-      await change.review?.(planned)
-      if (only !== undefined) for (const {plan} of planned) command.unwrap(plan)
-      if (isNative)
-        return showNative(
-          command,
-          planned.flatMap(({plan}) => (plan.isOk() ? plan.value.commands : [])),
-        )
-      for (const {plan} of planned) await this.warn(plan)
-      if (isPreview) return this.preview()
-      if (asks && planned.some(({plan}) => plan.isOk() && plan.value.changes)) await this.ask(planned)
+    const mustAsk = text.question !== undefined && !flags.yes
+    const showsPlans = flags['dry-run'] || flags['print-native'] || mustAsk
+
+    // If nothing needs the plans first, each target is planned just before it is changed.
+    if (!showsPlans && change.review === undefined && only === undefined) return this.applyToAll()
+
+    const planned = await this.planAll()
+    const plans = compact(planned.map(({plan}) => plan.unwrapOr(undefined)))
+    if (flags['print-native']) return showNative(command, plans)
+
+    for (const {plan} of planned) await this.warn(plan)
+    if (flags['dry-run']) return this.preview()
+
+    if (mustAsk && plans.some(({changes}) => changes)) await this.ask(planned)
+    return only === undefined ? this.applyToAll() : this.applyToOne(only)
+  }
+
+  /** Plans and reviews all targets. Ends the command if its only target is refused. */
+  private async planAll(): Promise<PlannedTarget<T, P, D>[]> {
+    const {change, command} = this
+    await this.fanOut(change.targets, (target) => this.plan(target))
+    const planned = this.plannedAmong(change.targets)
+
+    await change.review?.(planned)
+    if (!change.several) {
+      for (const {plan} of planned) command.unwrap(plan)
     }
 
-    return only === undefined ? this.makeAll() : this.makeOne(only)
+    return planned
+  }
+
+  private plannedAmong(targets: readonly T[]): PlannedTarget<T, P, D>[] {
+    return compact(targets.map((target) => this.#planned.get(target)))
   }
 
   private async plan(target: T): Promise<Result<Plan<P, D>, Failure>> {
@@ -208,7 +223,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const previews: TargetResult<Preview<P>>[] = []
     for (const [index, {targets, title}] of stages.entries()) {
       if (isStaged && title !== undefined) lines.push(`${title}:`)
-      for (const {plan, target, text: shown} of targets.flatMap((item) => this.#planned.get(item) ?? [])) {
+      for (const {plan, target, text: shown} of this.plannedAmong(targets)) {
         const turn = isStaged && {stage: index + 1}
         const preview = plan.map((value) => ({
           dryRun: true as const,
@@ -223,7 +238,7 @@ class Change<T, P extends object, D extends TaskResult> {
 
     const view = {text: joinProse(lines, '\n'), ...defined({nameKey: text.nameKey})}
     if (change.several) return showResults(command, previews, change.targets.length, view, {row: text.row})
-    const [only] = valuesOf(previews)
+    const [only] = successfulValues(previews)
     // Only an interruption leaves a single target without a plan.
     return command.present(only ?? ({} as Preview<P>), view)
   }
@@ -232,7 +247,7 @@ class Change<T, P extends object, D extends TaskResult> {
     return (await this.change.stages?.()) ?? [{targets: this.change.targets}]
   }
 
-  private async make(target: T): Promise<Result<D, Failure>> {
+  private async planAndApply(target: T): Promise<Result<D, Failure>> {
     const known = this.#planned.get(target)?.plan
     const plan = known ?? (await this.plan(target))
     if (known === undefined) await this.warn(plan)
@@ -254,13 +269,14 @@ class Change<T, P extends object, D extends TaskResult> {
     return this.text.done(done, this.#seconds.get(done) ?? 0)
   }
 
-  private async makeOne(target: T): Promise<D> {
+  private async applyToOne(target: T): Promise<D> {
     const {command, flags, text} = this
     const changes = this.#planned.get(target)?.plan.map((plan) => plan.changes)
     if (changes?.unwrapOr(false) === true && text.progress !== undefined) command.progress.start(text.progress)
-    const done = await command.unwrap(this.make(target))
+    const done = await command.unwrap(this.planAndApply(target))
     command.progress.stop()
-    command.checkWarnings(flags, tasksOf([done]), done)
+
+    command.checkWarnings(flags, taskReports([done]), done)
     await this.reportProblems([done])
     return command.present(done, {
       text: this.output([this.doneText(done)], [done]),
@@ -271,71 +287,100 @@ class Change<T, P extends object, D extends TaskResult> {
   /** The text for stdout. With `--no-wait` it has only task IDs, for `task wait $(…)`, and other lines go to stderr. */
   private output(lines: readonly Prose[], done: readonly D[]): Prose {
     if (this.flags.wait !== false) return joinProse(lines, '\n')
-    const upids = done.flatMap(({upid}) => upid ?? [])
+    const upids = compact(done.map(({upid}) => upid))
     for (const line of lines) if (!upids.includes(String(line))) this.command.remark(line)
     return upids.join('\n')
   }
 
-  private async makeAll(): Promise<Results<D>> {
+  private async applyToAll(): Promise<Results<D>> {
     const {change, command, flags, text} = this
-    const {targets} = change
-    const status = (): string => `${text.progress}: ${this.#done.size} of ${targets.length}`
-    if (text.progress !== undefined && targets.length > 0) command.progress.start(status())
+    if (text.progress !== undefined && change.targets.length > 0) command.progress.start(this.progressText())
+
     const stages = await this.stages()
     for (const [index, stage] of stages.entries()) {
       if (stages.length > 1 && stage.title !== undefined) command.detail(`${stage.title}: ${stage.targets.length}`)
-      const make = async (target: T): Promise<Result<D, Failure>> => {
-        const result = await this.make(target)
-        this.#done.set(target, targetResult(change.nameOf(target), result))
-        if (text.progress !== undefined) command.progress.update(status(), this.#done.size / targets.length)
-        return result
-      }
-      const done = await this.fanOut(stage.targets, make, flags['fail-fast'])
-      if (command.signal.aborted || (flags['fail-fast'] === true && done.some((outcome) => !outcome.ok))) break
-      const pause = index + 1 < stages.length ? (stage.pauseMs?.(valuesOf(done)) ?? 0) : 0
-      if (pause > 0) {
-        command.detail(`waiting ${formatDuration(pause / 1000)} before the next guests`)
-        await (await command.pve()).clock.sleep(pause, command.signal)
-      }
+
+      const results = await this.fanOut(stage.targets, (target) => this.applyAndRecord(target), flags['fail-fast'])
+      const hasFailed = results.some((result) => !result.ok)
+      if (command.signal.aborted || (flags['fail-fast'] && hasFailed)) break
+
+      if (index + 1 < stages.length) await this.pauseAfter(stage, results)
     }
 
-    return this.report(targets.flatMap((target) => this.#done.get(target) ?? []))
+    return this.report(await this.collectResults())
+  }
+
+  private async applyAndRecord(target: T): Promise<Result<D, Failure>> {
+    const {change, command, text} = this
+    const result = await this.planAndApply(target)
+
+    this.#results.set(target, targetResult(change.nameOf(target), result))
+    if (text.progress !== undefined) {
+      command.progress.update(this.progressText(), this.#results.size / change.targets.length)
+    }
+
+    return result
+  }
+
+  private progressText(): string {
+    return `${this.text.progress}: ${this.#results.size} of ${this.change.targets.length}`
+  }
+
+  private async pauseAfter(stage: Stage<T, D>, results: readonly TargetResult<D>[]): Promise<void> {
+    const {command} = this
+    const pauseMs = stage.pauseMs?.(successfulValues(results)) ?? 0
+    if (pauseMs > 0) {
+      command.detail(`waiting ${formatDuration(pauseMs / 1000)} before the next guests`)
+      const {clock} = await command.pve()
+      await clock.sleep(pauseMs, command.signal)
+    }
+  }
+
+  /** Returns the results in the order of the targets, with complete hints for the failures. */
+  private collectResults(): Promise<TargetResult<D>[]> {
+    const {change, command} = this
+    const results = compact(change.targets.map((target) => this.#results.get(target)))
+    return Promise.all(
+      results.map(async (result) =>
+        result.ok ? result : {...result, error: command.hints.inFields(await command.withGrant(result.error))},
+      ),
+    )
   }
 
   /** Prints the result for each target. After Ctrl-C this includes running tasks, and the exit code is that of an interruption. */
-  private async report(ended: readonly TargetResult<D>[]): Promise<Results<D>> {
+  private async report(results: readonly TargetResult<D>[]): Promise<Results<D>> {
     const {change, command, flags, text} = this
-    const done = await Promise.all(
-      ended.map(async (outcome) =>
-        outcome.ok ? outcome : {...outcome, error: command.hints.inFields(await command.withGrant(outcome.error))},
-      ),
-    )
-    command.progress.stop()
-    const {running, stopped} = command.interruption
     const requested = change.targets.length
-    const values = valuesOf(done)
-    const isStopped = stopped === 'interrupted' || stopped === 'terminated'
-    const left = done.flatMap((outcome) => (outcome.ok ? [] : (outcome.error.upid ?? [])))
-    const started =
-      flags.wait === false ? values.flatMap(({upid, task}) => (task === undefined ? (upid ?? []) : [])) : []
-    const open = isStopped ? [...new Set([...left, ...running])] : stopped === undefined ? started : []
-    if (open.length > 0) {
-      const what = isStopped ? `${stopped}; to wait for the running tasks` : 'to wait for these tasks'
-      command.note(prose`${what}: ${homelab`proxmox task wait ${open}`}`)
+    const document = resultsOf(results, requested)
+    const done = successfulValues(results)
+    const detached = flags.wait === false ? detachedTasks(done) : []
+    command.progress.stop()
+
+    const {running, stopped} = command.interruption
+    if (stopped === 'interrupted' || stopped === 'terminated') {
+      const upids = new Set([...tasksInFailures(results), ...running])
+      this.suggestWaiting(`${stopped}; to wait for the running tasks`, [...upids])
+    } else {
+      if (stopped === undefined) this.suggestWaiting('to wait for these tasks', detached)
+      command.checkWarnings(flags, taskReports(done), document)
     }
 
-    if (!isStopped) command.checkWarnings(flags, tasksOf(values), resultsOf(done, requested))
-    const lines = done.map((outcome) => (outcome.ok ? this.doneText(outcome.value) : failedText(outcome)))
-    const last = text.summary?.(resultsOf(done, requested), started.length)
+    const lines = results.map((result) => (result.ok ? this.doneText(result.value) : failedText(result)))
+    const summary = text.summary?.(document, detached.length)
     const view = {
-      text: requested === 0 ? '' : this.output([...lines, last ?? []].flat(), values),
+      text: requested === 0 ? '' : this.output(compact([...lines, summary]), done),
       ...defined({nameKey: text.nameKey}),
     }
-    const shown = showResults(command, done, requested, view, {row: text.row})
+    const shown = showResults(command, results, requested, view, {row: text.row})
+
     // With `--no-wait`, the text has already gone to stderr.
     if (flags.wait === false && command.format === 'table') command.repeatOnStderr([])
-    await this.reportProblems(values)
+    await this.reportProblems(done)
     return shown
+  }
+
+  private suggestWaiting(introduction: string, upids: readonly string[]): void {
+    if (upids.length > 0) this.command.note(prose`${introduction}: ${homelab`proxmox task wait ${upids}`}`)
   }
 
   private async reportProblems(done: readonly D[]): Promise<void> {
@@ -378,14 +423,22 @@ export function applyOptions(command: BaseCommand, flags: ChangeFlags): ApplyOpt
   return {...command.waitOptions(flags), detach: flags.wait === false}
 }
 
-function showNative(command: BaseCommand, commands: readonly NativeLine[]): NativeScript {
+function showNative(command: BaseCommand, plans: readonly NativeScript[]): NativeScript {
+  const commands = plans.flatMap((plan) => plan.commands)
   return command.present({commands}, {text: nativeScript(commands), verbatim: true})
 }
 
-function valuesOf<V>(done: readonly TargetResult<V>[]): V[] {
-  return done.flatMap((outcome) => (outcome.ok ? [outcome.value] : []))
+/** The UPIDs of the tasks that were started without waiting for them. */
+function detachedTasks(done: readonly TaskResult[]): string[] {
+  const detached = done.filter(({task}) => task === undefined)
+  return compact(detached.map(({upid}) => upid))
 }
 
-function tasksOf(results: readonly TaskResult[]): TaskReport[] {
-  return results.flatMap(({steps = [], task}) => [task ?? [], ...steps.map((step) => step.task ?? [])].flat())
+function tasksInFailures(results: readonly TargetResult<unknown>[]): string[] {
+  const failures = results.filter((result) => !result.ok)
+  return compact(failures.map(({error}) => error.upid))
+}
+
+function taskReports(done: readonly TaskResult[]): TaskReport[] {
+  return compact(done.flatMap(({steps = [], task}) => [task, ...steps.map((step) => step.task)]))
 }

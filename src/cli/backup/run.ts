@@ -42,6 +42,7 @@ export async function backUpGuests(
       apply: (options: ApplyOptions) => backup.apply(options).map(backupOutput),
     }))
   }
+
   return runChanges<Guest, Partial<BackupPreview>, WithCreatedAt<BackupResult>>(
     command,
     {targets: guests, several, nameOf, queueOf: ({node}) => node, plan},

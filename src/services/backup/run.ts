@@ -21,7 +21,7 @@ import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
-import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** How many times a backup follows a migrating guest to another node. */
@@ -81,8 +81,9 @@ export class BackupRunService extends Service {
 
   plan(listed: Guest, request: BackupRequest): ResultAsync<Plan<BackupPreview, BackupResult>, Failure> {
     return this.steps(async function* () {
-      yield* await this.#check(request)
+      yield* await this.#checkRelease(request)
       const {busy, guest, running, state} = yield* this.#prepare(listed, request)
+
       const preview = {
         ...guestOnNode(guest),
         storage: state.storage,
@@ -96,16 +97,9 @@ export class BackupRunService extends Service {
   /** Plans a backup that is queued behind others. The guest and the storage are checked only when the backup starts. */
   planQueued(guest: Guest, request: BackupRequest, onBusy: OnBusy): Result<Plan<object, BackupResult>, Failure> {
     const apply = (options: ApplyOptions) =>
-      this.run(guest, request, options, onBusy).map((made) => {
-        if ('volume' in made) for (const text of made.warnings ?? []) options.onWarning?.(text)
-        if (made.adopted === true && request.protected === true) {
-          const volume = 'volume' in made ? made.volume : 'VOLUME'
-          options.onWarning?.(
-            prose`the backup of ${guestLabel(guest)} was already running, so this command did not protect it. To protect it: ${homelab`proxmox backup protect ${volume}`}`,
-          )
-        }
-
-        return made
+      this.run(guest, request, options, onBusy).map((result) => {
+        for (const warning of backupWarnings(guest, request, result)) options.onWarning?.(warning)
+        return result
       })
     return ok(makePlan({preview: guestOnNode(guest), apply}))
   }
@@ -118,7 +112,8 @@ export class BackupRunService extends Service {
     onBusy?: OnBusy,
   ): ResultAsync<BackupResult, Failure> {
     return this.steps(async function* () {
-      yield* await this.#check(request)
+      yield* await this.#checkRelease(request)
+
       let guest = listed
       for (let moves = 0; ; moves++) {
         const here = guest
@@ -129,13 +124,14 @@ export class BackupRunService extends Service {
         const located = yield* locateGuest(this.cluster, guest)
         if (moves >= MAX_MOVES || located.node === guest.node) return err(nothingDone(located))
         guest = located
+
         const waitFailure = checkDeadline(options, this.clock, `the backup of ${guestLabel(guest)}`)
         if (waitFailure !== undefined) return err(waitFailure)
       }
     })
   }
 
-  async #check({fleecing}: BackupRequest): Promise<Result<void, Failure>> {
+  async #checkRelease({fleecing}: BackupRequest): Promise<Result<void, Failure>> {
     if (fleecing === undefined) return ok(undefined)
     return this.#releases.require('fleecing', '8.2', 'Omit --fleecing')
   }
@@ -147,41 +143,58 @@ export class BackupRunService extends Service {
     onBusy: OnBusy | undefined,
   ): ResultAsync<BackupResult | 'moved', Failure> {
     return this.steps(async function* () {
-      const {before, busy, excluded, guest, known, running, state} = yield* this.#prepare(listed, request)
-      const complete = (made: BackupMade | 'moved'): BackupMade | 'moved' =>
-        made === 'moved' || excluded.length === 0 ? made : {...made, excludedDisks: excluded}
-      const join = async (upid: string): Promise<Attempt<BackupResult>> => {
-        if (options.detach === true) return ok({...backupFacts(guest, state), upid, adopted: true})
-        const adopted = await this.#verification.adopt(guest, state, upid, options)
-        // The running backup failed or went to another storage, so start our own.
-        if (adopted.isOk() && adopted.value === undefined) return this.#attempt(guest, request, options, onBusy)
-        return adopted
-          .map((found) => complete(found ?? 'moved'))
-          .mapErr((failed) => withDetails(failed, {adopted: true}))
-      }
+      const prepared = yield* this.#prepare(listed, request)
+      const {busy, guest, known, running, state} = prepared
+      const startOver = () => this.#attempt(guest, request, options, onBusy)
+      if (running[0] !== undefined) return this.#adopt(prepared, running[0].upid, options, startOver)
 
-      if (running[0] !== undefined) return join(running[0].upid)
       const others = busy.map(({upid}) => upid)
       if (others.length > 0) onBusy?.(guest, others)
+
       const sent = yield* await this.#submission.send(guest, state, request, known, options)
       if (sent === undefined) return ok('moved')
-      const {isTemporarilyProtected, upid: ours} = sent
-      const first = await this.#submission.findEarlierTask(guest, ours, known)
-      if (first !== undefined) {
+
+      const earlier = await this.#submission.findEarlierTask(guest, sent.upid, known)
+      if (earlier !== undefined) {
         // Another client started its backup first. Cancel ours, which is still queued.
-        await this.#submission.cancel(ours, guest, options)
-        return join(first)
+        await this.#submission.cancel(sent.upid, guest, options)
+        return this.#adopt(prepared, earlier, options, startOver)
       }
 
-      if (options.detach === true) return ok({...backupFacts(guest, state), upid: ours})
-      const what = `backup of ${guestLabel(guest)}`
-      options.onStep?.({text: what})
-      const ended = await this.#watch.wait(ours, guest.vmid, what, options)
-      const made = ended.isErr()
-        ? await this.#verification.verifyAfterNodeLoss(guest, state, before, ours, ended.error)
-        : await this.#verification.verifyResult(guest, state, before, ended.value)
-      return (isTemporarilyProtected ? await this.#unprotect(made, guest, state) : made).map(complete)
+      if (options.detach === true) return ok({...backupFacts(guest, state), upid: sent.upid})
+
+      const verified = await this.#waitAndVerify(prepared, sent.upid, options)
+      const made = sent.isTemporarilyProtected ? await this.#unprotect(verified, guest, state) : verified
+      return made.map((backup) => withExcludedDisks(backup, prepared.excluded))
     })
+  }
+
+  /** Waits for another client's backup of the guest. Calls `startOver` if that fails or goes to another storage. */
+  async #adopt(
+    {excluded, guest, state}: PreparedBackup,
+    upid: string,
+    options: ApplyOptions,
+    startOver: () => PromiseLike<Attempt<BackupResult>>,
+  ): Promise<Attempt<BackupResult>> {
+    if (options.detach === true) return ok({...backupFacts(guest, state), upid, adopted: true})
+
+    const adopted = await this.#verification.adopt(guest, state, upid, options)
+    if (adopted.isErr()) return err(withDetails(adopted.error, {adopted: true}))
+    if (adopted.value === undefined) return startOver()
+    return ok(withExcludedDisks(adopted.value, excluded))
+  }
+
+  async #waitAndVerify(
+    {before, guest, state}: PreparedBackup,
+    upid: string,
+    options: ApplyOptions,
+  ): Promise<Attempt<BackupMade>> {
+    const what = `backup of ${guestLabel(guest)}`
+    options.onStep?.({text: what})
+
+    const ended = await this.#watch.wait(upid, guest.vmid, what, options)
+    if (ended.isErr()) return this.#verification.verifyAfterNodeLoss(guest, state, before, upid, ended.error)
+    return this.#verification.verifyResult(guest, state, before, ended.value)
   }
 
   /** Removes the temporary protection of a new backup. If that fails, the backup succeeds with a warning. */
@@ -202,20 +215,23 @@ export class BackupRunService extends Service {
       const {config, guest} = yield* followingMigration(this.cluster, listed, (guest) =>
         this.guests.config(guest, {current: true}).map((config) => ({guest, config})),
       )
+
       const {node} = guest
       const storage = request.storage ?? (await this.pve.service(BackupStorages).nodeDefault(node))
       const state = yield* this.#storages.require({node, storage, content: 'backup'})
-      if (state.freeBytes === 0 && state.type !== 'pbs') return err(full(storage, node))
+      if (state.freeBytes === 0 && state.type !== 'pbs') return err(storageFull(storage, node))
       const backups = yield* this.#backups.list(node, storage, guest.vmid, NAMED)
+
       // Read the tasks last, so that any task missing from this list was started at the same time as ours.
       const tasks = yield* this.taskList.list(node, {type: 'vzdump', limit: 200})
       const active = tasks.filter(({state: now}) => now === 'running')
       const running = active.filter(({id}) => id === String(guest.vmid))
+
       const lock = typeof config['lock'] === 'string' ? config['lock'] : undefined
       if (lock !== undefined && !(lock === BACKUP_LOCK && active.length > 0)) {
         const others = await this.taskList.list(node, {source: 'active'}).unwrapOr([])
         const holder = others.find((task) => task.state === 'running' && canHoldLock(task, guest.vmid, lock))
-        return err(locked(guest, lock, holder?.upid))
+        return err(guestLocked(guest, lock, holder?.upid))
       }
 
       return ok({
@@ -231,6 +247,18 @@ export class BackupRunService extends Service {
   }
 }
 
+function withExcludedDisks(made: BackupMade | 'moved', excluded: readonly ExcludedDisk[]): BackupMade | 'moved' {
+  return made === 'moved' || excluded.length === 0 ? made : {...made, excludedDisks: excluded}
+}
+
+function backupWarnings(guest: Guest, request: BackupRequest, result: BackupResult): readonly Prose[] {
+  const {volume, warnings = []} = 'volume' in result ? result : {volume: 'VOLUME'}
+  if (!result.adopted || !request.protected) return warnings
+
+  const unprotected = prose`the backup of ${guestLabel(guest)} was already running, so this command did not protect it. To protect it: ${homelab`proxmox backup protect ${volume}`}`
+  return [...warnings, unprotected]
+}
+
 /** Explains the temporary protection if it caused a failure, or may outlast the command. */
 function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageState): Failure {
   if (failed.message.includes('number of protected backups')) {
@@ -244,7 +272,7 @@ function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageSt
 }
 
 /** @param heldBy the UPID of the running task that holds the lock */
-function locked(guest: Guest, lock: string, heldBy: string | undefined): Failure {
+function guestLocked(guest: Guest, lock: string, heldBy: string | undefined): Failure {
   const over =
     lock === BACKUP_LOCK
       ? 'If no backup is running on its node, the lock was left by an interrupted backup'
@@ -261,7 +289,7 @@ function locked(guest: Guest, lock: string, heldBy: string | undefined): Failure
   })
 }
 
-function full(storage: string, node: string): Failure {
+function storageFull(storage: string, node: string): Failure {
   return failure('no-capacity', `storage "${storage}" is full on node ${node}`, {
     hint: prose`Choose another storage, or delete old backups: ${homelab`proxmox backup prune --storage ${storage} --keep-last 3 --all --dry-run`}`,
     details: {reason: 'storage-full', storage, node},

@@ -34,7 +34,7 @@ export class BackupWatch extends Service {
     const node = parseUpid(upid)?.node ?? ''
     let offlineSince: number | undefined
     const report = await this.tasks.wait(upid, what, options, {
-      stepOf(lines) {
+      parseProgress(lines) {
         const {guests, waiting} = readBackupLog(lines)
         const text = waiting ? `${what}: waiting for another backup on ${node}` : what
         return {text, ...defined({fraction: guests.get(vmid)?.fraction})}

@@ -1,4 +1,4 @@
-import {ok, ResultAsync, type Result} from 'neverthrow'
+import type {ResultAsync} from 'neverthrow'
 import {resourceList, type ClusterLogEntry, type ClusterResource, type HaStatus} from '../../domain/cluster/health.js'
 import {CLOCK_TOLERANCE_SECONDS, type NodeTime} from '../../domain/node/info.js'
 
@@ -9,6 +9,8 @@ import {NodeInfoService} from '../node/info.js'
 import {ClusterService, type ClusterOverview} from './status.js'
 import {Service} from '../service.js'
 import {asReported} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
+import {successfulValues} from '../operation/fan-out.js'
 
 /** State of nodes, quorum, HA and clocks. Unavailable parts are absent. */
 export interface ClusterHealth extends ClusterOverview {
@@ -28,7 +30,7 @@ export class ClusterHealthService extends Service {
   private readonly nodes = this.pve.service(NodeInfoService)
 
   status(): ResultAsync<ClusterHealth, Failure> {
-    return this.state.overview().andThen((overview) => new ResultAsync(this.complete(overview)))
+    return this.state.overview().map((overview) => this.withHealth(overview))
   }
 
   /** Guests, nodes and storages in one list. */
@@ -44,21 +46,23 @@ export class ClusterHealthService extends Service {
     return this.cluster.options()
   }
 
-  private async complete(overview: ClusterOverview): Promise<Result<ClusterHealth, Failure>> {
-    const up = overview.nodes.filter(({status}) => status === 'online').map(({node}) => node)
-    const [ha, ceph, times] = await Promise.all([this.info.ha(), this.info.cephHealth(), this.nodes.times(up)])
-    const measured = times.flatMap((reported) => (reported.ok ? [reported.value] : []))
+  private async withHealth(overview: ClusterOverview): Promise<ClusterHealth> {
+    const online = overview.nodes.filter(({status}) => status === 'online').map(({node}) => node)
+    const [ha, ceph, times] = await Promise.all([this.info.ha(), this.info.cephHealth(), this.nodes.times(online)])
+
+    const measured = successfulValues(times)
     const offsets = offsetsOf(measured)
     const exactOffsets = offsetsOf(measured.filter((time) => time.clockUncertaintySeconds === undefined))
+
     const managed = ha.isOk() && (ha.value.services.length > 0 || ha.value.master !== undefined) ? ha.value : undefined
     const health = ceph.unwrapOr(undefined)?.status
-    return ok({
+    return {
       ...overview,
       ...(managed !== undefined && {ha: managed}),
       ...(health !== undefined && {ceph: health}),
       ...(Object.keys(offsets).length > 0 && {clockOffsetSeconds: offsets}),
       remarks: remarksOn(overview, managed, health, exactOffsets),
-    })
+    }
   }
 }
 
@@ -80,44 +84,70 @@ function noQuorumRemark(ha: HaStatus | undefined): string {
     : 'no quorum: guests keep running, but changes are not possible; start another node'
 }
 
+/** Returns the possible problems of a cluster, one sentence each. */
 export function remarksOn(
-  {nodes, quorate, quorumDevice, standalone, votes}: ClusterOverview,
+  overview: ClusterOverview,
   ha: HaStatus | undefined,
   ceph: string | undefined,
   offsets: Readonly<Record<string, number>>,
 ): string[] {
-  const remarks: string[] = []
-  if (!standalone && !quorate) remarks.push(noQuorumRemark(ha))
-  if (!standalone && quorate && votes !== undefined) {
-    const largest = Math.max(0, ...nodes.filter(({status}) => status !== 'offline').map((node) => node.votes ?? 0))
-    const lost = [
-      ...(votes.online - largest < votes.needed ? ['one more node'] : []),
-      ...(quorumDevice?.connected === true && votes.online - quorumDevice.votes < votes.needed
-        ? ['the quorum device']
-        : []),
-    ]
-    if (lost.length > 0) remarks.push(`losing ${lost.join(' or ')} would end the quorum`)
-  }
+  return compact([
+    quorumRemark(overview, ha),
+    quorumDeviceRemark(overview),
+    versionRemark(overview),
+    clockRemark(offsets),
+    haRemark(ha),
+    cephRemark(ceph),
+  ])
+}
 
-  if (quorumDevice?.connected === false) {
-    remarks.push(`quorum device not connected (${quorumDevice.state}): its ${votesText(quorumDevice.votes)} missing`)
-  }
+function quorumRemark(overview: ClusterOverview, ha: HaStatus | undefined): string | undefined {
+  const {nodes, quorate, quorumDevice, standalone, votes} = overview
+  if (standalone) return undefined
+  if (!quorate) return noQuorumRemark(ha)
+  if (votes === undefined) return undefined
 
-  const versions = [...new Set(nodes.flatMap(({version}) => version ?? []))]
-  if (versions.length > 1) {
-    const perNode = nodes.flatMap(({node, version}) => (version === undefined ? [] : `${node} ${version}`))
-    remarks.push(`the nodes run different versions: ${perNode.join(', ')}`)
-  }
+  const spareVotes = votes.online - votes.needed
+  const voters = nodes.filter(({status}) => status !== 'offline')
+  const mostVotes = Math.max(0, ...voters.map((node) => node.votes ?? 0))
 
+  const critical: string[] = []
+  if (mostVotes > spareVotes) critical.push('one more node')
+  if (quorumDevice?.connected && quorumDevice.votes > spareVotes) critical.push('the quorum device')
+  return critical.length === 0 ? undefined : `losing ${critical.join(' or ')} would end the quorum`
+}
+
+function quorumDeviceRemark({quorumDevice}: ClusterOverview): string | undefined {
+  if (quorumDevice?.connected !== false) return undefined
+  return `quorum device not connected (${quorumDevice.state}): its ${votesText(quorumDevice.votes)} missing`
+}
+
+function versionRemark({nodes}: ClusterOverview): string | undefined {
+  const known = nodes.filter(({version}) => version !== undefined)
+  const versions = new Set(known.map(({version}) => version))
+  if (versions.size < 2) return undefined
+
+  const perNode = known.map(({node, version}) => `${node} ${version}`)
+  return `the nodes run different versions: ${perNode.join(', ')}`
+}
+
+function clockRemark(offsets: Readonly<Record<string, number>>): string | undefined {
   const known = Object.values(offsets)
-  if (known.length > 1 && Math.max(...known) - Math.min(...known) > CLOCK_TOLERANCE_SECONDS) {
-    const perNode = Object.entries(offsets).map(([node, seconds]) => `${node} ${seconds > 0 ? '+' : ''}${seconds} s`)
-    remarks.push(`the clocks of the nodes differ: ${perNode.join(', ')}`)
-  }
+  const differ = known.length > 1 && Math.max(...known) - Math.min(...known) > CLOCK_TOLERANCE_SECONDS
+  if (!differ) return undefined
 
+  const perNode = Object.entries(offsets).map(([node, seconds]) => `${node} ${seconds > 0 ? '+' : ''}${seconds} s`)
+  return `the clocks of the nodes differ: ${perNode.join(', ')}`
+}
+
+function haRemark(ha: HaStatus | undefined): string | undefined {
   const failing = (ha?.services ?? []).filter(({state}) => state === 'error' || state === 'fence')
-  if (failing.length > 0)
-    remarks.push(`HA reports problems with ${failing.map(({id, state}) => `${id} (${state})`).join(', ')}`)
-  if (ceph !== undefined && ceph !== 'HEALTH_OK') remarks.push(`Ceph reports ${ceph}`)
-  return remarks
+  if (failing.length === 0) return undefined
+
+  const perService = failing.map(({id, state}) => `${id} (${state})`)
+  return `HA reports problems with ${perService.join(', ')}`
+}
+
+function cephRemark(health: string | undefined): string | undefined {
+  return health === undefined || health === 'HEALTH_OK' ? undefined : `Ceph reports ${health}`
 }

@@ -55,6 +55,7 @@ export class ClusterService extends Service {
         this.cluster.status(),
         this.cluster.resources(),
       ] as const)
+
       // Membership is up to date, while usage is updated only every ten seconds.
       const online = new Set(members.filter((member) => member.online).map((member) => member.node))
       const readUsage = async ({node}: ClusterNode) => (online.has(node) ? this.#nodes.status(node).unwrapOr({}) : {})
@@ -64,6 +65,7 @@ export class ClusterService extends Service {
         cluster && this.#nodes.quorumDevice(members.length).unwrapOr(undefined),
         Promise.all(resources.nodes.map(readUsage)),
       ])
+
       const nodes = resources.nodes.map((node, index): NodeOverview => {
         const member = members.find((candidate) => candidate.node === node.node)
         return {
@@ -74,6 +76,7 @@ export class ClusterService extends Service {
           storages: storagesOf(node.node, resources.storages),
         }
       })
+
       return ok(
         defined({
           name: cluster?.name,

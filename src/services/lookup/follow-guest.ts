@@ -1,4 +1,4 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -15,14 +15,15 @@ export function locateGuest(cluster: Inventory, guest: Guest): ResultAsync<Guest
   const {name, type, vmid} = guest
   const find = ({guests}: ClusterResources) =>
     guests.find((candidate) => candidate.vmid === vmid && candidate.type === type)
-  return cluster.resources('vm').andThen((resources) => {
-    const now = find(resources)
-    if (now === undefined) return errAsync(vanished(guest))
-    if (now.node === guest.node || name === undefined) return okAsync({...now, ...defined({name})})
-    return cluster.current({type, names: [String(vmid)]}).andThen((current) => {
-      const currentGuest = find(current) ?? now
-      return (currentGuest.name ?? name) === name ? okAsync({...currentGuest, name}) : errAsync(vanished(guest))
-    })
+
+  return safeTry<Guest, Failure>(async function* () {
+    const listed = find(yield* cluster.resources('vm'))
+    if (listed === undefined) return err(vanished(guest))
+    if (listed.node === guest.node || name === undefined) return ok({...listed, ...defined({name})})
+
+    const current = find(yield* cluster.current({type, names: [String(vmid)]})) ?? listed
+    const isSameGuest = current.name === undefined || current.name === name
+    return isSameGuest ? ok({...current, name}) : err(vanished(guest))
   })
 }
 

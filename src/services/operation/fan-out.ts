@@ -47,3 +47,8 @@ export async function fanOut<I, T>(
 export function targetResult<T>(target: string, result: Result<T, Failure>): TargetResult<T> {
   return result.isOk() ? {target, ok: true, value: result.value} : {target, ok: false, error: result.error}
 }
+
+/** The values of the targets that succeeded. */
+export function successfulValues<T>(results: readonly TargetResult<T>[]): T[] {
+  return results.filter((result) => result.ok).map(({value}) => value)
+}

@@ -1,4 +1,4 @@
-import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -33,6 +33,7 @@ import {isTaskStillRunning} from '../operation/wait-options.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
+import type {TaskReport} from '../../domain/task/task.js'
 
 const TASKS = {qemu: 'qmsnapshot', lxc: 'vzsnapshot'} as const
 
@@ -107,14 +108,12 @@ export class SnapshotCreateService extends Service {
     })
   }
 
-  /** Succeeds only if the snapshot exists and is complete. */
   #create(
     guest: Guest,
     {automatic, description, name, ram}: NewSnapshot,
     waitOptions: ApplyOptions,
   ): ResultAsync<CreatedSnapshot, Failure> {
     return this.steps<CreatedSnapshot>(async function* () {
-      const what = `snapshot ${name} of ${guestLabel(guest)}`
       const change = {...changeOf(guest, guest.status, true), snapshot: name, ram, automatic}
       const upid = yield* await startGuestTask(
         this.pve,
@@ -124,33 +123,44 @@ export class SnapshotCreateService extends Service {
         waitOptions,
       )
       if (waitOptions.detach === true) return ok({...change, upid})
-      const task = await this.#tasks.waitOk(upid, what, waitOptions)
-      if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
-      const after = await readSnapshotState(this.pve, guest)
-      if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value.set))
-      if (after.isErr()) return err({...after.error, upid})
-      const made = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
-      if (made === undefined || made.snapState !== undefined) {
-        const failed = failure(
-          'task-failed',
-          `${what}: the task succeeded, but the snapshot is missing or incomplete`,
-          {
-            upid,
-            details: {reason: 'snapshot-missing'},
-          },
-        )
-        return err(withRemains(guest, name, failed, after.value.set))
-      }
 
+      const {snapshot, status, task} = yield* await this.#waitAndVerify(guest, name, upid, waitOptions)
       return ok({
         ...change,
-        status: after.value.status,
-        ram: made.ram,
-        automatic: made.automatic,
-        ...(made.createdAt !== undefined && {createdAt: made.createdAt}),
-        task: task.value,
+        status,
+        ram: snapshot.ram,
+        automatic: snapshot.automatic,
+        ...defined({createdAt: snapshot.createdAt}),
+        task,
       })
     })
+  }
+
+  /** Succeeds only if the snapshot exists and is complete. */
+  async #waitAndVerify(
+    guest: Guest,
+    name: string,
+    upid: string,
+    waitOptions: ApplyOptions,
+  ): Promise<Result<{snapshot: Snapshot; status: string; task: TaskReport}, Failure>> {
+    const what = `snapshot ${name} of ${guestLabel(guest)}`
+    const task = await this.#tasks.waitOk(upid, what, waitOptions)
+    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
+
+    const after = await readSnapshotState(this.pve, guest)
+    if (after.isErr()) return err(task.isErr() ? task.error : {...after.error, upid})
+
+    const {set, status} = after.value
+    if (task.isErr()) return err(withRemains(guest, name, task.error, set))
+
+    const snapshot = set.snapshots.find((candidate) => candidate.name === name)
+    if (snapshot === undefined || snapshot.snapState !== undefined) {
+      const message = `${what}: the task succeeded, but the snapshot is missing or incomplete`
+      const failed = failure('task-failed', message, {upid, details: {reason: 'snapshot-missing'}})
+      return err(withRemains(guest, name, failed, set))
+    }
+
+    return ok({snapshot, status, task: task.value})
   }
 
   async #obstacle(state: SnapshotState, name: string, ram: boolean): Promise<Failure | undefined> {

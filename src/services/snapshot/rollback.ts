@@ -1,5 +1,5 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {isGuestConsole} from '../../domain/task/locks.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {
@@ -26,6 +26,7 @@ import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
+import {compact} from '../../domain/compact.js'
 
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
 const POLL_MS = 500
@@ -124,13 +125,8 @@ export class SnapshotRollbackService extends Service {
       }
 
       const settled = await this.#settle(plan, waitOptions)
-      return settled
-        .map((now) => ({...change, status: now, task: task.value}))
-        .mapErr((failed): Failure => ({
-          ...failed,
-          message: `${guestLabel(guest)} was rolled back to ${name}, but ${isOutcomeUnknown(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
-          details: {...failed.details, rolledBack: true, snapshot: name},
-        }))
+      if (settled.isErr()) return err(wrongStatusAfter(plan, settled.error))
+      return ok({...change, status: settled.value, task: task.value})
     })
   }
 
@@ -142,7 +138,7 @@ export class SnapshotRollbackService extends Service {
     const read = await this.#snapshots.config(guest, target.name)
     if (read.isErr()) return read.error
     const disks = disksInSnapshot(guest.type, read.value)
-    const needed = disks.flatMap(({storage}) => storage ?? [])
+    const needed = compact(disks.map(({storage}) => storage))
     const seen = await this.#storages
       .list(guest.node, [guest.type === 'qemu' ? 'images' : 'rootdir'], needed)
       .unwrapOr([])
@@ -209,25 +205,22 @@ export class SnapshotRollbackService extends Service {
    * task nor its failure. If the snapshot includes the memory, the VM is always started.
    */
   async #settle({guest, run, status}: Rollback, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
-    const {cluster, guests, taskList, clock: timing} = this
+    const {clock, cluster, guests} = this
     const what = `${guestLabel(guest)} to be ${run ? 'running' : 'stopped'}`
-    for (let quiet = 0; ; quiet++) {
+    for (let idlePolls = 0; ; idlePolls++) {
       const now = await followingMigration(cluster, guest, (located) => guests.status(located))
       reportAnswer(waitOptions, what, now)
       if (now.isErr() && !isOutcomeUnknown(now.error)) return err(now.error)
       if (now.isOk() && (now.value === 'stopped') !== run) return ok(now.value)
-      const listed = run ? (await taskList.list(guest.node, {vmid: guest.vmid, source: 'active'})).unwrapOr([]) : []
-      const starting = listed.find(({state, type}) => state === 'running' && !isGuestConsole(type))
-      if (starting !== undefined) {
-        const ended = await this.#tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
-        if (ended.isErr()) return err(ended.error)
-        quiet = 0
-      }
 
-      const waitFailure = checkDeadline(waitOptions, timing, what)
+      const hasWaited = run ? await this.#waitForStartTask(guest, waitOptions) : ok(false)
+      if (hasWaited.isErr()) return err(hasWaited.error)
+      if (hasWaited.value || now.isErr()) idlePolls = 0
+
+      const waitFailure = checkDeadline(waitOptions, clock, what)
       if (waitFailure !== undefined) return err(waitFailure)
-      if (now.isErr()) quiet = 0
-      else if (!run || quiet >= POLLS_BEFORE_START) {
+
+      if (now.isOk() && (!run || idlePolls >= POLLS_BEFORE_START)) {
         const changed = await this.#power.power(
           run ? 'start' : 'stop',
           {...guest, status: status as Guest['status']},
@@ -237,7 +230,25 @@ export class SnapshotRollbackService extends Service {
         return changed.map((change) => change.status)
       }
 
-      await timing.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
+      await clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
+
+  /** Waits for the task in which the server starts the guest. Returns false if none is running. */
+  async #waitForStartTask(guest: Guest, waitOptions: WaitOptions): Promise<Result<boolean, Failure>> {
+    const active = (await this.taskList.list(guest.node, {vmid: guest.vmid, source: 'active'})).unwrapOr([])
+    const starting = active.find(({state, type}) => state === 'running' && !isGuestConsole(type))
+    if (starting === undefined) return ok(false)
+
+    const ended = await this.#tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
+    return ended.map(() => true)
+  }
+}
+
+/** The failure for a guest that was rolled back, but could not be started or stopped afterwards. */
+function wrongStatusAfter({guest, run, snapshot: {name}}: Rollback, cause: Failure): Failure {
+  const verdict = isOutcomeUnknown(cause) ? 'it is unknown whether it is' : 'is not'
+  const wanted = run ? 'running' : 'stopped'
+  const message = `${guestLabel(guest)} was rolled back to ${name}, but ${verdict} ${wanted}: ${cause.message}`
+  return withDetails({...cause, message}, {rolledBack: true, snapshot: name})
 }

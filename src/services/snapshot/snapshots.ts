@@ -1,4 +1,4 @@
-import {okAsync, ResultAsync, type Result} from 'neverthrow'
+import {ok, ResultAsync, type Result} from 'neverthrow'
 import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, type Guest} from '../../domain/guest.js'
@@ -59,17 +59,14 @@ export class SnapshotService extends Service {
   }
 
   show(listed: Guest, name: string): ResultAsync<SnapshotDetails, Failure> {
-    return this.of(listed).andThen(({guest, set}) =>
-      findSnapshotByName(guest, set, name).asyncAndThen((snapshot) =>
-        this.config(guest, name).map((fields) => ({
-          guest,
-          snapshot,
-          children: set.snapshots.filter(({parent}) => parent === name).map((child) => child.name),
-          isParentOfCurrent: set.parent === name,
-          config: readConfig(guest.type, fields),
-        })),
-      ),
-    )
+    return this.steps(async function* () {
+      const {guest, set} = yield* this.of(listed)
+      const snapshot = yield* findSnapshotByName(guest, set, name)
+      const config = readConfig(guest.type, yield* this.#config(guest, name))
+
+      const children = set.snapshots.filter(({parent}) => parent === name).map((child) => child.name)
+      return ok({guest, snapshot, children, isParentOfCurrent: set.parent === name, config})
+    })
   }
 
   /**
@@ -77,26 +74,25 @@ export class SnapshotService extends Service {
    * anything else is read. They include secrets, which `configDifferences` masks.
    */
   compare(listed: Guest, left: string, right: string): ResultAsync<readonly [ConfigValues, ConfigValues], Failure> {
-    return this.of(listed).andThen(({guest, set}) =>
-      ResultAsync.combine(
-        [left, right].map((name) =>
-          name === CURRENT
-            ? okAsync<unknown, Failure>(name)
-            : findSnapshotByName(guest, set, name).asyncMap(async () => name),
-        ),
-      ).andThen(() => ResultAsync.combine([this.comparable(guest, left), this.comparable(guest, right)] as const)),
-    )
+    return this.steps(async function* () {
+      const {guest, set} = yield* this.of(listed)
+      for (const name of [left, right]) {
+        if (name !== CURRENT) yield* findSnapshotByName(guest, set, name)
+      }
+
+      return ResultAsync.combine([this.#comparable(guest, left), this.#comparable(guest, right)] as const)
+    })
   }
 
-  private comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
-    return this.config(guest, name).map((fields) =>
+  #comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
+    return this.#config(guest, name).map((fields) =>
       Object.fromEntries(
         Object.entries(readConfigWithSecrets(guest.type, fields)).filter(([key]) => !SNAPSHOT_METADATA_KEYS.has(key)),
       ),
     )
   }
 
-  private config(guest: Guest, name: string): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
+  #config(guest: Guest, name: string): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
     return name === CURRENT ? this.guests.config(guest) : this.snapshots.config(guest, name)
   }
 }

@@ -120,16 +120,14 @@ export function causesOf(
   }
 
   const id = /^[1-9]\d{2,8}$/.test(task.id ?? '') ? Number(task.id) : undefined
-  const vmidIn = (meaning: ErrorClassification): number | undefined =>
-    typeof meaning.details['vmid'] === 'number' ? meaning.details['vmid'] : undefined
   const exit = task.state === 'failed' ? classifyTaskExit(task.exitStatus ?? '') : undefined
-  if (exit !== undefined && !GENERIC_REASONS.has(exit.details.reason)) add(exit, id ?? vmidIn(exit))
+  if (exit !== undefined && !GENERIC_REASONS.has(exit.details.reason)) add(exit, id ?? exit.details.vmid)
   const vague: (() => void)[] = []
   for (const {line, level, text} of lines) {
     if (level === 'info' || text.startsWith('TASK ERROR: ')) continue
     const meaning = classifyError(text)
     if (meaning === undefined) continue
-    const notify = (): void => add(meaning, guestOfLine(text) ?? vmidIn(meaning) ?? id, line)
+    const notify = (): void => add(meaning, guestOfLine(text) ?? meaning.details.vmid ?? id, line)
     if (GENERIC_REASONS.has(meaning.details.reason)) vague.push(notify)
     else notify()
   }

@@ -1,4 +1,4 @@
-import {err, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
+import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
@@ -13,7 +13,7 @@ import {
 import {readUpid, type Upid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
 import {awakeTime} from '../../domain/time/clock.js'
-import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
+import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {workLog} from '../../repositories/work-log.js'
@@ -44,11 +44,20 @@ const LOG_INTERVAL_MS = 1000
 /** Hooks that customize the wait for one kind of task. */
 interface TaskObserver {
   /** The progress in the log so far. */
-  readonly stepOf?: (lines: readonly string[]) => Step | undefined
+  readonly parseProgress?: (lines: readonly string[]) => Step | undefined
   /** Called after each poll; a failure ends the wait. @param silent the state could not be read */
   readonly onPoll?: (silent: boolean) => PromiseLike<Failure | undefined>
   /** Called before each pause, also the first. Returns the longest pause in ms that it allows. */
   readonly whileRunning?: () => Promise<number>
+}
+
+/** What the steps of one wait share. */
+interface Wait {
+  readonly upid: Upid
+  readonly what: string
+  readonly waitOptions: WaitOptions
+  readonly observer: TaskObserver
+  readonly startedMs: number
 }
 
 /** Waits for tasks, reads their logs and stops them. */
@@ -62,59 +71,26 @@ export class TaskService extends Service {
     upidText: string,
     what: string,
     waitOptions: WaitOptions,
-    {onPoll, stepOf = (lines) => stepFrom(what, lines), whileRunning}: TaskObserver = {},
+    observer: TaskObserver = {},
   ): ResultAsync<TaskReport, Failure> {
     return this.steps(async function* () {
       const upid = yield* readUpid(upidText)
-      const started = this.clock.now()
-      const lines: string[] = []
-      let logReadMs = Number.NEGATIVE_INFINITY
-      const showsPercent = waitOptions.onStep !== undefined && waitOptions.stepsOnly !== true
-      waitOptions.onTask?.(upidText)
-      workLog()?.running.set(upidText, what)
-      if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
+      const wait = {upid, what, waitOptions, observer, startedMs: this.clock.now()}
+      const reportProgress = this.#progressReporter(wait)
+      reportStart(wait)
+
       for (let attempt = 0; ; attempt++) {
-        const maxPauseMs = (await whileRunning?.()) ?? Infinity
-        const left = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
-        await this.clock.sleep(
-          Math.min(this.pauseMs(waitOptions, attempt, started), left, maxPauseMs),
-          waitOptions.signal,
-        )
+        await this.#pause(wait, attempt)
+
+        // After a timeout, the task is polled once more, because it may just have ended.
         const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
         if (waitFailure?.kind === 'interrupted') return err(waitFailure)
-        const status = await this.taskList.status(upid)
-        reportAnswer(waitOptions, upidText, status)
-        // Ctrl-C during a poll must give the same advice as between two polls.
-        if (status.isErr() && status.error.kind === 'interrupted')
-          return err(checkDeadline(waitOptions, this.clock, what, upidText) ?? {...status.error, upid: upidText})
-        if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) return err({...status.error, upid: upidText})
-        const lost = await onPoll?.(status.isErr())
-        if (lost !== undefined || (status.isOk() && !status.value.running)) waitOptions.onTask?.(undefined)
-        if (lost !== undefined) return err(lost)
-        if (status.isOk() && !status.value.running) {
-          const exitStatus = status.value.exitStatus ?? ''
-          const durationSeconds = Math.round((this.clock.now() - started) / 100) / 10
-          const report = {upid: upidText, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
-          logEnd(upid, what, report)
-          // A container's resize ends with OK even if its file system did not grow.
-          const mayHideWarning = upid.type === 'resize' && report.outcome === 'ok'
-          if (report.outcome !== 'warnings' && !mayHideWarning) return ok(report)
 
-          const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
-          return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
-        }
-
+        const exitStatus = yield* await this.#pollExitStatus(wait)
+        if (exitStatus !== undefined) return ok(await this.#reportEnd(wait, exitStatus))
         if (waitFailure !== undefined) return err(waitFailure)
-        const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
-        const isStepDue =
-          showsPercent && this.clock.now() - logReadMs >= (waitOptions.pollIntervalMs ?? LOG_INTERVAL_MS)
-        if (!isStepDue && !isLogDue) continue
-        logReadMs = this.clock.now()
-        const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
-        lines.push(...added)
-        waitOptions.onLog?.(added)
-        const step = added.length > 0 ? stepOf(lines) : undefined
-        if (step !== undefined) waitOptions.onStep?.(step)
+
+        await reportProgress(attempt)
       }
     })
   }
@@ -201,29 +177,106 @@ export class TaskService extends Service {
 
   /** Plans to stop a task. A task that has already ended needs no change. */
   planStop(upidText: string): ResultAsync<Plan<StopPreview, StoppedTask>, Failure> {
-    return readUpid(upidText).asyncAndThen((upid) =>
-      this.show(upidText).map(({exitStatus, state}) => {
-        const changed = state === 'running'
-        const preview = {upid: upidText, changed, state, ...defined({exitStatus})}
-        return makePlan<StopPreview, StoppedTask>({
-          preview,
-          changes: changed,
-          apply: (options) => {
-            if (!changed) return okAsync(preview)
-            const stopping = this.taskList.stop(upid)
-            if (options.detach === true) return stopping.map(() => preview)
-            return stopping
-              .andThen(() => this.wait(upidText, 'the task', options))
-              .map((task) => ({upid: upidText, changed, state: task.outcome, exitStatus: task.exitStatus}))
-          },
-        })
-      }),
-    )
+    return this.steps(async function* () {
+      const upid = yield* readUpid(upidText)
+      const {exitStatus, state} = yield* this.show(upidText)
+
+      const changed = state === 'running'
+      const preview = {upid: upidText, changed, state, ...defined({exitStatus})}
+      const apply = (options: ApplyOptions) => this.#stop(upid, preview, options)
+      return ok(makePlan<StopPreview, StoppedTask>({preview, changes: changed, apply}))
+    })
+  }
+
+  #stop(upid: Upid, preview: StopPreview, options: ApplyOptions): ResultAsync<StoppedTask, Failure> {
+    return this.steps<StoppedTask>(async function* () {
+      if (!preview.changed) return ok(preview)
+
+      yield* this.taskList.stop(upid)
+      if (options.detach === true) return ok(preview)
+
+      const {exitStatus, outcome} = yield* this.wait(preview.upid, 'the task', options)
+      return ok({...preview, state: outcome, exitStatus})
+    })
+  }
+
+  /** Sleeps until the next poll is due. */
+  async #pause({observer, startedMs, waitOptions}: Wait, attempt: number): Promise<void> {
+    const allowedMs = (await observer.whileRunning?.()) ?? Infinity
+    const remainingMs = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
+    const usualMs = this.pauseMs(waitOptions, attempt, startedMs)
+    await this.clock.sleep(Math.min(usualMs, remainingMs, allowedMs), waitOptions.signal)
+  }
+
+  /** Returns undefined while the task is running, or its node does not respond. */
+  async #pollExitStatus({observer, upid, waitOptions, what}: Wait): Promise<Result<string | undefined, Failure>> {
+    const status = await this.taskList.status(upid)
+    reportAnswer(waitOptions, upid.upid, status)
+    if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) {
+      const failed = {...status.error, upid: upid.upid}
+      if (failed.kind !== 'interrupted') return err(failed)
+
+      // Ctrl-C during a poll must give the same advice as between two polls.
+      return err(checkDeadline(waitOptions, this.clock, what, upid.upid) ?? failed)
+    }
+
+    const observerFailure = await observer.onPoll?.(status.isErr())
+    if (observerFailure !== undefined) {
+      waitOptions.onTask?.(undefined)
+      return err(observerFailure)
+    }
+
+    if (status.isErr() || status.value.running) return ok(undefined)
+    return ok(status.value.exitStatus ?? '')
+  }
+
+  /** Announces the end of a task, and returns its report with the warnings in its log. */
+  async #reportEnd({startedMs, upid, waitOptions, what}: Wait, exitStatus: string): Promise<TaskReport> {
+    waitOptions.onTask?.(undefined)
+    const durationSeconds = Math.round((this.clock.now() - startedMs) / 100) / 10
+    const report = {upid: upid.upid, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
+    logEnd(upid, what, report)
+
+    // A container's resize ends with OK even if its file system did not grow.
+    const mayHideWarning = upid.type === 'resize' && report.outcome === 'ok'
+    if (report.outcome !== 'warnings' && !mayHideWarning) return report
+
+    const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
+    return withWarnings(what, report, log.unwrapOr([]), waitOptions)
+  }
+
+  /** Returns a function that reads the new log lines when they are due, and reports them and their progress. */
+  #progressReporter({observer, upid, waitOptions, what}: Wait): (attempt: number) => Promise<void> {
+    const {onLog, onStep, pollIntervalMs = LOG_INTERVAL_MS, stepsOnly} = waitOptions
+    const {parseProgress = (log) => latestProgress(what, log)} = observer
+    const showsPercent = onStep !== undefined && !stepsOnly
+    const lines: string[] = []
+    let lastReadMs = Number.NEGATIVE_INFINITY
+
+    return async (attempt) => {
+      const isLogDue = onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
+      const isStepDue = showsPercent && this.clock.now() - lastReadMs >= pollIntervalMs
+      if (!isLogDue && !isStepDue) return
+
+      lastReadMs = this.clock.now()
+      const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
+      lines.push(...added)
+      onLog?.(added)
+
+      const step = added.length > 0 ? parseProgress(lines) : undefined
+      if (step !== undefined) onStep?.(step)
+    }
   }
 
   private pauseMs({pollIntervalMs}: WaitOptions, attempt: number, startedMs: number): number {
     return pollIntervalMs ?? taskPollDelay(attempt, this.clock.now() - startedMs)
   }
+}
+
+function reportStart({upid: {upid}, waitOptions, what}: Wait): void {
+  waitOptions.onTask?.(upid)
+  workLog()?.running.set(upid, what)
+  if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
 }
 
 function logEnd({type, upid}: Upid, what: string, {outcome}: TaskReport): void {
@@ -233,7 +286,7 @@ function logEnd({type, upid}: Upid, what: string, {outcome}: TaskReport): void {
 }
 
 /** The newest progress in a log: a percentage, or else a byte count. */
-function stepFrom(text: string, lines: readonly string[]): Step | undefined {
+function latestProgress(text: string, lines: readonly string[]): Step | undefined {
   for (const line of lines.toReversed()) {
     const fraction = progressInLog(line)
     if (fraction !== undefined) return {text, fraction}

@@ -92,10 +92,12 @@ The exit code is 12 if the command cannot tell whether a backup started.`
   async run(): Promise<BackupRunOutput> {
     const {argv, flags} = await this.parse(BackupRun)
     const request = this.unwrap(backupRequest(flags))
+
     const names = argv as string[]
     const selectors = [...(flags.selector ?? []), ...(flags.pool === undefined ? [] : [`pool=${flags.pool}`])]
     const finder = await this.use(GuestService)
     const guests = await this.unwrap(finder.select(undefined, {names, selectors, all: flags.all}))
+
     return backUpGuests(this, flags, {
       guests,
       several: flags.all || selectors.length > 0 || names.length > 1,

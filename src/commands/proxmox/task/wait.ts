@@ -5,10 +5,12 @@ import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
 import {exitCodeOfResults, failedText, showResults, type Results} from '../../../cli/output/results.js'
 import type {TaskReport} from '../../../domain/task/task.js'
 import {joinProse} from '../../../domain/text/advice.js'
-import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
+import {fanOut, successfulValues, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 
 type TaskWaitOutput = Results<TaskReport> | TaskReport
+type WaitFlags = FlagValues<typeof TaskWait.flags>
 
 export default class TaskWait extends TaskCommand<TaskWaitOutput> {
   static override summary = 'Wait for tasks to finish.'
@@ -37,51 +39,66 @@ ${NOTIFY_HELP}`
   async run(): Promise<TaskWaitOutput> {
     const {argv, flags} = await this.parse(TaskWait)
     const upids = await this.upids(argv as string[])
-    const tasks = await this.use(TaskService)
-    this.progress.start(upids.length === 1 ? `wait for ${upids[0]}` : `wait for ${upids.length} tasks`)
-    // Waits for all tasks at the same time. With `--any` or `--fail-fast`, one result ends the wait for the others.
-    const enough = new AbortController()
-    const waitOptions = () => ({
-      ...this.waitOptions(flags),
-      signal: AbortSignal.any([this.signal, enough.signal]),
-    })
-    const done = await fanOut(
-      upids,
-      (upid) => upid,
-      async (upid) => {
-        const result = await tasks.waitOk(upid, 'the task', waitOptions())
-        if (flags.any || (flags['fail-fast'] && result.isErr())) enough.abort()
-        return result
-      },
-      {parallel: upids.length, failFast: flags['fail-fast'], signal: this.signal},
-    )
-    const endedEarly = enough.signal.aborted && !this.signal.aborted
-    const finished = endedEarly ? done.filter((outcome) => !isGivenUp(outcome)) : done
-    const command = flags['notify-cmd']
-    if (command !== undefined && !this.signal.aborted) {
-      const problem = await notify(this.runtime, command, finished, this.signal)
-      if (problem !== undefined) await this.warning(problem)
-    }
+
+    const finished = await this.waitForTasks(upids, flags)
+    await this.runNotifyCommand(flags['notify-cmd'], finished)
 
     const [only] = finished
-    if (upids.length === 1 && only !== undefined) {
-      if (!only.ok) this.fail(only.error)
-      this.checkWarnings(flags, [only.value], only.value)
-      return this.present(only.value, {text: sentence(only.value)})
+    if (upids.length === 1 && only !== undefined) return this.showOne(only, flags)
+    return this.showSeveral(finished, upids.length, flags)
+  }
+
+  /** Waits for all tasks at the same time. With `--any` or `--fail-fast`, one result ends the wait for the others. */
+  private async waitForTasks(upids: readonly string[], flags: WaitFlags): Promise<TargetResult<TaskReport>[]> {
+    const tasks = await this.use(TaskService)
+    const enough = new AbortController()
+    const waitForTask = async (upid: string) => {
+      const signal = AbortSignal.any([this.signal, enough.signal])
+      const result = await tasks.waitOk(upid, 'the task', {...this.waitOptions(flags), signal})
+      if (flags.any || (flags['fail-fast'] && result.isErr())) enough.abort()
+      return result
     }
 
+    this.progress.start(upids.length === 1 ? `wait for ${upids[0]}` : `wait for ${upids.length} tasks`)
+    const results = await fanOut(upids, (upid) => upid, waitForTask, {
+      parallel: upids.length,
+      failFast: flags['fail-fast'],
+      signal: this.signal,
+    })
+
+    const endedEarly = enough.signal.aborted && !this.signal.aborted
+    return endedEarly ? results.filter((result) => !isGivenUp(result)) : results
+  }
+
+  private async runNotifyCommand(
+    command: string | undefined,
+    finished: readonly TargetResult<TaskReport>[],
+  ): Promise<void> {
+    if (command === undefined || this.signal.aborted) return
+
+    const problem = await notify(this.runtime, command, finished, this.signal)
+    if (problem !== undefined) await this.warning(problem)
+  }
+
+  private showOne(result: TargetResult<TaskReport>, flags: WaitFlags): TaskReport {
+    if (!result.ok) this.fail(result.error)
+
+    this.checkWarnings(flags, [result.value], result.value)
+    return this.present(result.value, {text: sentence(result.value)})
+  }
+
+  private showSeveral(
+    finished: readonly TargetResult<TaskReport>[],
+    requested: number,
+    flags: WaitFlags,
+  ): Results<TaskReport> {
     const lines = finished.map((result) =>
       result.ok ? sentence(result.value) : failedText(this.hints.inFields(result)),
     )
-    const results = showResults(
-      this,
-      finished,
-      upids.length,
-      {text: joinProse(lines, '\n')},
-      {exitCode: exitCodeOfResults(finished, finished.length)},
-    )
-    const reports = finished.flatMap((outcome) => (outcome.ok ? [outcome.value] : []))
-    this.checkWarnings(flags, reports, results)
+    const exitCode = exitCodeOfResults(finished, finished.length)
+    const results = showResults(this, finished, requested, {text: joinProse(lines, '\n')}, {exitCode})
+
+    this.checkWarnings(flags, successfulValues(finished), results)
     return results
   }
 }

@@ -162,24 +162,8 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
   switch (error.constructor.name) {
     case 'NonExistentFlagsError': {
       const flags = (error.flags ?? []).map((flag) => flag.replace(/=.*$/s, ''))
-      const typed = (flags[0] ?? '').replace(/^-+/, '')
-      const near = meantFlag(typed, line.flags)
-      const opposite = /^(?:un|no-?|non-?|not-)(.+)$/.exec(typed)?.[1]
-      const name = line.args.find((arg) => arg === (ARGUMENT_WORDS.get(typed) ?? typed))
       const plural = flags.length === 1 ? '' : 's'
-      const message = `unknown flag${plural} ${flags.join(', ')}`
-      // A hint may repeat the command line, which must not contain other unknown flags.
-      const foreign = near === undefined && flags.length === 1 ? foreignFlagHint(flags[0] ?? '', line) : undefined
-      if (foreign !== undefined) return failure('usage', message, {hint: foreign})
-      return failure('usage', message, {
-        hint: near
-          ? prose`did you mean --${near}? ${help}`
-          : opposite !== undefined && line.flags.includes(opposite)
-            ? prose`this is the default without --${opposite}; ${help}`
-            : name
-              ? prose`the ${name} needs no flag: ${homelab`${line.command} ${line.args.map((arg) => arg.toUpperCase())}`}; ${help}`
-              : help,
-      })
+      return failure('usage', `unknown flag${plural} ${flags.join(', ')}`, {hint: unknownFlagHint(flags, line, help)})
     }
 
     case 'RequiredArgsError': {
@@ -190,22 +174,12 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
     case 'UnexpectedArgsError':
       return unexpectedArguments((error.args ?? []).map(String), line)
 
-    case 'FlagInvalidOptionError': {
-      const [, flag = '', value = '', options = ''] =
-        /^Expected --(\S+?)=([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
-      const near = closest(value, options.split(', '))
-      const foreign = flag === 'output' ? foreignOutputHint(value, line) : undefined
-      return failure('usage', `--${flag}: invalid value "${value}"`, {
-        hint: foreign ?? `${near ? `did you mean ${near}? ` : ''}use one of ${options}`,
-      })
-    }
+    case 'FlagInvalidOptionError':
+      return invalidFlagValue(text, line)
 
     case 'ArgInvalidOptionError': {
       const [, value = '', options = ''] = /^Expected ([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
-      const near = closest(value, options.split(', '))
-      return failure('usage', `invalid value "${value}"`, {
-        hint: `${near ? `did you mean ${near}? ` : ''}use one of ${options}`,
-      })
+      return failure('usage', `invalid value "${value}"`, {hint: optionsHint(value, options)})
     }
 
     case 'FailedFlagValidationError':
@@ -227,6 +201,39 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
     default:
       return undefined
   }
+}
+
+function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Prose): Prose {
+  const [first = ''] = flags
+  const typed = first.replace(/^-+/, '')
+  const near = meantFlag(typed, line.flags)
+  if (near !== undefined) return prose`did you mean --${near}? ${help}`
+
+  // A hint may repeat the command line, which must not contain other unknown flags.
+  const foreign = flags.length === 1 ? foreignFlagHint(first, line) : undefined
+  if (foreign !== undefined) return foreign
+
+  const opposite = /^(?:un|no-?|non-?|not-)(.+)$/.exec(typed)?.[1]
+  if (opposite !== undefined && line.flags.includes(opposite)) {
+    return prose`this is the default without --${opposite}; ${help}`
+  }
+
+  const argument = ARGUMENT_WORDS.get(typed) ?? typed
+  if (!line.args.includes(argument)) return help
+
+  const usage = homelab`${line.command} ${line.args.map((arg) => arg.toUpperCase())}`
+  return prose`the ${argument} needs no flag: ${usage}; ${help}`
+}
+
+function invalidFlagValue(text: string, line: CommandLine): Failure {
+  const [, flag = '', value = '', options = ''] = /^Expected --(\S+?)=([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
+  const foreign = flag === 'output' ? foreignOutputHint(value, line) : undefined
+  return failure('usage', `--${flag}: invalid value "${value}"`, {hint: foreign ?? optionsHint(value, options)})
+}
+
+function optionsHint(value: string, options: string): string {
+  const near = closest(value, options.split(', '))
+  return `${near ? `did you mean ${near}? ` : ''}use one of ${options}`
 }
 
 function plainMessage(message: string): string {

@@ -349,33 +349,35 @@ export class Engine {
       }
 
       if (problem) throw this.#error(problem, call, endpoint)
-      this.#seen = true
-      this.#deps.onAnswer?.()
-      this.endpoints.answered(
-        endpoint,
-        attempts.filter((attempt) => attempt.reason !== 'untrusted').map((attempt) => attempt.endpoint),
-        this.#https.get(endpoint)?.acceptedFingerprint,
-      )
-      const aheadMs = Date.parse((outcome as HttpReply).date ?? '') - this.#deps.clock.now()
-      if (!Number.isNaN(aheadMs)) this.#serverAheadMs = Math.abs(aheadMs) > CLOCK_PRECISION_MS ? aheadMs : 0
-      if (call.onData !== undefined && (outcome as HttpReply).status === 200) return {data: null}
-      const read = readReply(outcome as HttpReply)
-      if ('problem' in read) throw this.#error(read.problem, call, endpoint)
-      return read.reply
+
+      const reply = outcome as HttpReply
+      this.#recordAnswer(endpoint, reply, attempts)
+      return this.#parse(reply, call, endpoint)
     }
 
     if (untrusted) throw this.#error(untrusted.problem, call, untrusted.endpoint)
-    const first = attempts[0]
-    throw this.#error(
-      {
-        kind: 'not-connected',
-        reason: (first?.reason as NotConnectedReason | undefined) ?? 'other',
-        ...(first?.code !== undefined && {code: first.code}),
-        attempts,
-      },
-      call,
-      first?.endpoint,
-    )
+    throw this.#error(noEndpointConnected(attempts), call, attempts[0]?.endpoint)
+  }
+
+  /** Remembers which endpoint has answered, and how far its clock is ahead. */
+  #recordAnswer(endpoint: string, reply: HttpReply, failedAttempts: readonly Attempt[]): void {
+    this.#seen = true
+    this.#deps.onAnswer?.()
+
+    const unreachable = failedAttempts.filter(({reason}) => reason !== 'untrusted').map((attempt) => attempt.endpoint)
+    this.endpoints.answered(endpoint, unreachable, this.#https.get(endpoint)?.acceptedFingerprint)
+
+    const aheadMs = Date.parse(reply.date ?? '') - this.#deps.clock.now()
+    if (!Number.isNaN(aheadMs)) this.#serverAheadMs = Math.abs(aheadMs) > CLOCK_PRECISION_MS ? aheadMs : 0
+  }
+
+  /** @throws RequestError */
+  #parse(reply: HttpReply, call: Call, endpoint: string): Reply {
+    if (call.onData !== undefined && reply.status === 200) return {data: null}
+
+    const read = readReply(reply)
+    if ('problem' in read) throw this.#error(read.problem, call, endpoint)
+    return read.reply
   }
 
   async #exchange(endpoint: string, request: HttpRequest, call: Call): Promise<HttpReply | {problem: RequestProblem}> {
@@ -457,32 +459,14 @@ export class Engine {
   /** Creates a RequestError with all secrets redacted, because a server may quote parameters in its message. */
   #error(problem: RequestProblem, call: Call, endpoint: string | undefined): RequestError {
     const secrets = this.#secretsOf(call)
-    const clean = (text: string): string => redact(text, secrets)
-    const safe: RequestProblem =
-      problem.kind === 'status'
-        ? {
-            ...problem,
-            reason: clean(problem.reason),
-            text: clean(problem.text),
-            ...(problem.errors && {
-              errors: Object.fromEntries(Object.entries(problem.errors).map(([name, text]) => [name, clean(text)])),
-            }),
-          }
-        : problem.kind === 'proxy'
-          ? {...problem, reason: clean(problem.reason)}
-          : problem
-    return new RequestError(safe, {method: call.method, path: clean(call.path), endpoint})
+    const path = redact(call.path, secrets)
+    return new RequestError(redactProblem(problem, secrets), {method: call.method, path, endpoint})
   }
 
   #secretsOf(call: Call): string[] {
-    const values = Object.entries(call.params ?? {}).flatMap(([name, value]) =>
-      isSecretParameter(name, String(value)) && value !== undefined && value !== null
-        ? Array.isArray(value)
-          ? value.map(String)
-          : [String(value)]
-        : [],
-    )
-    // A server may quote a single variable of a container's `env`.
+    const values = Object.entries(call.params ?? {})
+      .filter(([name, value]) => value !== undefined && value !== null && isSecretParameter(name, String(value)))
+      .flatMap(([, value]) => (Array.isArray(value) ? value.map(String) : [String(value)]))
     return [...this.#secrets, ...values.flatMap((value) => value.split('\0'))]
   }
 
@@ -498,12 +482,7 @@ export class Engine {
     const params = Object.entries(call.params ?? {})
       .filter(([, value]) => value !== undefined && value !== null)
       .map(([name, value]) => `${name}=${isSecretParameter(name, String(value)) ? REDACTED : String(value)}`)
-    const outcome =
-      problem === 'ok'
-        ? `${reply?.status} ${reply?.reason}`.trim()
-        : 'reason' in problem
-          ? `${problem.kind} (${problem.reason})`
-          : problem.kind
+    const outcome = problem === 'ok' ? `${reply?.status} ${reply?.reason}`.trim() : problemLabel(problem)
     const line = `${call.method.toUpperCase()} ${call.path}${params.length > 0 ? ` {${params.join(', ')}}` : ''} -> ${outcome}, ${Math.round(tookMs)} ms, ${endpoint}`
     onDebug(redact(line, this.#secretsOf(call)))
   }
@@ -516,4 +495,29 @@ function asProblem(problem: ExchangeProblem | RequestProblem): RequestProblem {
 
 function attemptOf(endpoint: string, {code, proxyError, reason}: NotConnected): Attempt {
   return {endpoint, reason, ...defined({code, proxyError})}
+}
+
+function noEndpointConnected(attempts: readonly Attempt[]): RequestProblem {
+  const [first] = attempts
+  const reason = (first?.reason as NotConnectedReason | undefined) ?? 'other'
+  return {kind: 'not-connected', reason, ...defined({code: first?.code}), attempts}
+}
+
+function redactProblem(problem: RequestProblem, secrets: readonly string[]): RequestProblem {
+  const clean = (text: string): string => redact(text, secrets)
+  if (problem.kind === 'proxy') return {...problem, reason: clean(problem.reason)}
+  if (problem.kind !== 'status') return problem
+
+  return {
+    ...problem,
+    reason: clean(problem.reason),
+    text: clean(problem.text),
+    ...(problem.errors && {
+      errors: Object.fromEntries(Object.entries(problem.errors).map(([name, text]) => [name, clean(text)])),
+    }),
+  }
+}
+
+function problemLabel(problem: RequestProblem): string {
+  return 'reason' in problem ? `${problem.kind} (${problem.reason})` : problem.kind
 }

@@ -1,6 +1,7 @@
 import {LOCK_ATTEMPTS} from '../domain/task/locks.js'
 import {isRejectedByProxy, LOCK_TIMEOUT, TASK_NOT_STARTED, type Method, type RequestProblem} from './request-error.js'
 
+const NO_RETRY = 0
 const ATTEMPTS = 3
 /** Maximum number of attempts if a task's worker process does not start. On a busy node, one in ten starts fails. */
 const START_ATTEMPTS = 6
@@ -43,24 +44,29 @@ interface RetryFacts {
  * @param random 0..1, so that many clients do not repeat their requests at the same time
  * @returns milliseconds to wait, or undefined to give up
  */
-export function retryPause(
-  problem: RequestProblem,
-  {repeatable, resendable, restartable, seen, attempt, tookMs, random}: RetryFacts,
-): number | undefined {
-  const pause = FIRST_PAUSE_MS * 2 ** (attempt - 1) * (0.5 + random / 2)
-  if (problem.kind === 'proxy') {
-    const {retryAfterSeconds = 0, status} = problem
-    const safe = repeatable || (resendable && isRejectedByProxy(problem))
-    const passing = status !== 413 && tookMs < QUICK_MS && retryAfterSeconds <= MAX_RETRY_AFTER_SECONDS
-    return safe && passing && attempt < RESTART_ATTEMPTS ? Math.max(pause, retryAfterSeconds * 1000) : undefined
-  }
+export function retryPause(problem: RequestProblem, facts: RetryFacts): number | undefined {
+  if (facts.attempt >= maxAttempts(problem, facts)) return undefined
+
+  const pause = FIRST_PAUSE_MS * 2 ** (facts.attempt - 1) * (0.5 + facts.random / 2)
+  return problem.kind === 'proxy' ? Math.max(pause, (problem.retryAfterSeconds ?? 0) * 1000) : pause
+}
+
+function maxAttempts(problem: RequestProblem, facts: RetryFacts): number {
+  if (problem.kind === 'proxy') return mayRetryProxy(problem, facts) ? RESTART_ATTEMPTS : NO_RETRY
 
   const refusal = problem.kind === 'status' && problem.status === 500 ? problem.text : ''
-  if (TASK_NOT_STARTED.test(refusal)) return restartable && resendable && attempt < START_ATTEMPTS ? pause : undefined
-  if (LOCK_TIMEOUT.test(refusal)) return restartable && resendable && attempt < LOCK_ATTEMPTS ? pause : undefined
-  const again = isPassing(problem, repeatable, resendable, attempt, tookMs)
-  const attempts = seen && problem.kind === 'not-connected' ? RESTART_ATTEMPTS : ATTEMPTS
-  return again && attempt < attempts ? pause : undefined
+  const mayRestart = facts.restartable && facts.resendable
+  if (TASK_NOT_STARTED.test(refusal)) return mayRestart ? START_ATTEMPTS : NO_RETRY
+  if (LOCK_TIMEOUT.test(refusal)) return mayRestart ? LOCK_ATTEMPTS : NO_RETRY
+
+  if (!isTemporary(problem, facts)) return NO_RETRY
+  return facts.seen && problem.kind === 'not-connected' ? RESTART_ATTEMPTS : ATTEMPTS
+}
+
+function mayRetryProxy(problem: Extract<RequestProblem, {kind: 'proxy'}>, facts: RetryFacts): boolean {
+  const {retryAfterSeconds = 0, status} = problem
+  const isSafe = facts.repeatable || (facts.resendable && isRejectedByProxy(problem))
+  return isSafe && status !== 413 && facts.tookMs < QUICK_MS && retryAfterSeconds <= MAX_RETRY_AFTER_SECONDS
 }
 
 /**
@@ -79,13 +85,7 @@ export function mayHaveBlocked(path: string, problem: RequestProblem): boolean {
   return isTimeout && /^\/nodes\/[^/]+\/(?:storage(?:\/|$)|vzdump\/extractconfig$)/.test(path)
 }
 
-function isPassing(
-  problem: RequestProblem,
-  repeatable: boolean,
-  resendable: boolean,
-  attempt: number,
-  tookMs: number,
-): boolean {
+function isTemporary(problem: RequestProblem, {attempt, repeatable, resendable, tookMs}: RetryFacts): boolean {
   switch (problem.kind) {
     case 'not-connected':
       return (

@@ -6,6 +6,9 @@ import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '..
 import {unreachableHint} from '../proxmox/unreachable-hint.js'
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
 import type {FailureDetails} from '../domain/failure-details.js'
+import {compact} from '../domain/compact.js'
+
+type Problem<Kind extends RequestProblem['kind']> = Extract<RequestProblem, {kind: Kind}>
 
 /** The attempted action, as the end of a sentence that starts with "Cannot": `start VM 101`. */
 interface RequestContext {
@@ -23,8 +26,6 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
   }
 
   const cannot = `Cannot ${what}`
-  // If the login failed, the request itself was never sent.
-  const write = error.method !== 'get' && !isLogin(error)
   const {problem} = error
   switch (problem.kind) {
     case 'not-connected':
@@ -37,31 +38,13 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       })
 
     case 'certificate-changed':
-      return failure(
-        'certificate-changed',
-        `${cannot}: ${error.endpoint ?? 'the server'} presented a certificate that does not match the trusted one. Nothing was sent`,
-        {
-          hint: prose`Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "${FINGERPRINT_COMMAND}" and trust it: ${homelab`auth login ${error.endpoint ?? 'URL'}`}`,
-          details: {endpoint: error.endpoint, expected: problem.expected, actual: problem.actual},
-        },
-      )
+      return changedCertificate(error, problem, cannot)
 
     case 'certificate-untrusted':
-      return failure(
-        'certificate-untrusted',
-        `${cannot}: the certificate of ${error.endpoint ?? 'the server'} is not trusted (${problem.code}). Nothing was sent`,
-        {
-          hint: untrustedHint(problem, error.endpoint),
-          details: {
-            endpoint: error.endpoint,
-            code: problem.code,
-            ...(problem.actual !== undefined && {actual: problem.actual}),
-          },
-        },
-      )
+      return untrustedCertificate(error, problem, cannot)
 
     case 'lost':
-      if (write) return unknownOutcome(error, what, describe(problem))
+      if (isWrite(error)) return unknownOutcome(error, what, describe(problem))
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
         hint: 'The server accepted the connection, then stopped responding. Try again in a moment',
         details: {reason: 'lost', endpoint: error.endpoint},
@@ -76,7 +59,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'source':
       return failure('unexpected', `${cannot}: ${describe(problem)}. Nothing was stored`, {details: {reason: 'source'}})
     case 'proxy':
-      if (write && !isRejectedByProxy(problem))
+      if (isWrite(error) && !isRejectedByProxy(problem))
         return unknownOutcome(error, what, describe(problem), proxyDetails(problem))
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
         hint: proxyHint(problem),
@@ -84,41 +67,13 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       })
 
     case 'protocol':
-      // With status 200 the request was carried out, even if the rest of the response was lost.
-      if (write && problem.status === 200) return unknownOutcome(error, what, describe(problem))
-      return failure(
-        'protocol-error',
-        `${cannot}: ${error.endpoint ?? 'the server'} did not send a Proxmox VE response: ${problem.detail}`,
-        {
-          hint: 'Is this the address of a Proxmox VE server, with its port (8006)? Add --debug to see the requests',
-          details: {endpoint: error.endpoint, status: problem.status},
-        },
-      )
+      return unreadableResponse(error, problem, what)
 
     case 'aborted':
-      return failure('interrupted', `Interrupted while trying to ${what}`, {
-        details: {sent: problem.sent},
-        ...(write &&
-          problem.sent && {
-            hint: prose`The request was sent and may have been carried out. See: ${homelab`proxmox task list`}`,
-          }),
-      })
+      return interruptedRequest(error, problem, what)
 
     case 'second-factor':
-      if (problem.refused === true) {
-        return failure('authentication', 'wrong code for the second factor', {
-          hint: 'Each code works once and expires quickly. Too many wrong codes lock the account',
-          details: {reason: 'second-factor-refused', methods: problem.methods},
-        })
-      }
-
-      return failure('authentication', `${cannot}: the login needs a second factor`, {
-        hint:
-          problem.methods.length > 0
-            ? prose`Run the command in a terminal to enter the code, or use an API token: ${homelab`auth login URL --use`}`
-            : 'The second factors of this account only work in a browser. Use an API token',
-        details: {reason: 'second-factor', methods: problem.methods},
-      })
+      return secondFactorFailure(problem, cannot)
 
     case 'invalid-path':
       return failure('invalid-parameter', `${cannot}: ${describe(problem)}`, {details: {reason: 'invalid-path'}})
@@ -170,7 +125,78 @@ function isLogin(error: RequestError): boolean {
   return error.path === '/access/ticket'
 }
 
-function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind: 'status'}>, what: string): Failure {
+/** False for a failed login, because the request itself was then never sent. */
+function isWrite(error: RequestError): boolean {
+  return error.method !== 'get' && !isLogin(error)
+}
+
+function changedCertificate(error: RequestError, problem: Problem<'certificate-changed'>, cannot: string): Failure {
+  return failure(
+    'certificate-changed',
+    `${cannot}: ${error.endpoint ?? 'the server'} presented a certificate that does not match the trusted one. Nothing was sent`,
+    {
+      hint: prose`Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "${FINGERPRINT_COMMAND}" and trust it: ${homelab`auth login ${error.endpoint ?? 'URL'}`}`,
+      details: {endpoint: error.endpoint, expected: problem.expected, actual: problem.actual},
+    },
+  )
+}
+
+function untrustedCertificate(error: RequestError, problem: Problem<'certificate-untrusted'>, cannot: string): Failure {
+  return failure(
+    'certificate-untrusted',
+    `${cannot}: the certificate of ${error.endpoint ?? 'the server'} is not trusted (${problem.code}). Nothing was sent`,
+    {
+      hint: untrustedHint(problem, error.endpoint),
+      details: {
+        endpoint: error.endpoint,
+        code: problem.code,
+        ...(problem.actual !== undefined && {actual: problem.actual}),
+      },
+    },
+  )
+}
+
+function unreadableResponse(error: RequestError, problem: Problem<'protocol'>, what: string): Failure {
+  // With status 200 the request was carried out, even if the rest of the response was lost.
+  if (isWrite(error) && problem.status === 200) return unknownOutcome(error, what, describe(problem))
+  return failure(
+    'protocol-error',
+    `Cannot ${what}: ${error.endpoint ?? 'the server'} did not send a Proxmox VE response: ${problem.detail}`,
+    {
+      hint: 'Is this the address of a Proxmox VE server, with its port (8006)? Add --debug to see the requests',
+      details: {endpoint: error.endpoint, status: problem.status},
+    },
+  )
+}
+
+function interruptedRequest(error: RequestError, problem: Problem<'aborted'>, what: string): Failure {
+  return failure('interrupted', `Interrupted while trying to ${what}`, {
+    details: {sent: problem.sent},
+    ...(isWrite(error) &&
+      problem.sent && {
+        hint: prose`The request was sent and may have been carried out. See: ${homelab`proxmox task list`}`,
+      }),
+  })
+}
+
+function secondFactorFailure(problem: Problem<'second-factor'>, cannot: string): Failure {
+  if (problem.refused === true) {
+    return failure('authentication', 'wrong code for the second factor', {
+      hint: 'Each code works once and expires quickly. Too many wrong codes lock the account',
+      details: {reason: 'second-factor-refused', methods: problem.methods},
+    })
+  }
+
+  return failure('authentication', `${cannot}: the login needs a second factor`, {
+    hint:
+      problem.methods.length > 0
+        ? prose`Run the command in a terminal to enter the code, or use an API token: ${homelab`auth login URL --use`}`
+        : 'The second factors of this account only work in a browser. Use an API token',
+    details: {reason: 'second-factor', methods: problem.methods},
+  })
+}
+
+function fromStatus(error: RequestError, problem: Problem<'status'>, what: string): Failure {
   const {status, text, errors} = problem
   const login = isLogin(error)
   const details: FailureDetails = {status, ...(errors && Object.keys(errors).length > 0 && {errors})}
@@ -179,16 +205,11 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
   if (status === 403) return forbidden(cannot, text, details)
   if (status >= 595 && status <= 599) return fromProxy(error, problem, what)
 
-  // A parameter error can report a problem other than a bad value, such as a lock. Its text shows which.
   const fields = Object.entries(errors ?? {})
-  const special = fields.map(([, fieldText]) => classifyError(fieldText)).find((meaning) => meaning !== undefined)
   const errorText =
     fields.length > 0 ? fields.map(([name, fieldText]) => `${name}: ${oneLine(fieldText)}`).join('; ') : oneLine(text)
-  if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
-    const {hint, ...meaning}: ErrorClassification = special ?? {kind: 'conflict', details: {reason: 'state'}}
-    const hints = [hint, pendingHint(error.path, fields)].filter((text) => text !== undefined)
-    return withMeaning({...meaning, ...(hints.length > 0 && {hint: sentences(...hints)})}, cannot + errorText, details)
-  }
+  const conflict = status === 400 ? classifyParameterErrors(error.path, fields) : undefined
+  if (conflict !== undefined) return withMeaning(conflict, cannot + errorText, details)
 
   const vmid = /\/(?:qemu|lxc)\/(\d+)/.exec(error.path)?.[1]
   const meaning = classifyError(text, vmid)
@@ -209,6 +230,20 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
   }
 
   return failure('unexpected', cannot + (oneLine(text) || `the server answered ${status}`), {details})
+}
+
+/** A parameter error can report a problem other than a bad value, such as a lock. Returns undefined for bad values. */
+function classifyParameterErrors(
+  path: string,
+  fields: readonly (readonly [string, string])[],
+): ErrorClassification | undefined {
+  const known = fields.map(([, text]) => classifyError(text)).find((meaning) => meaning !== undefined)
+  const isConflict = fields.length > 0 && fields.every(([, text]) => isAboutState(text))
+  if (known === undefined && !isConflict) return undefined
+
+  const meaning: ErrorClassification = known ?? {kind: 'conflict', details: {reason: 'state'}}
+  const hints = compact([meaning.hint, pendingHint(path, fields)])
+  return hints.length === 0 ? meaning : {...meaning, hint: sentences(...hints)}
 }
 
 /** Explains that a VM keeps the value of a failed hotplug as pending. A container saves nothing (seen on 9.2). */
@@ -278,7 +313,7 @@ function forbidden(cannot: string, text: string, details: FailureDetails): Failu
  * Status 595 to 599 come from the node that received the request, and describe a problem with the node that it was forwarded to
  * (docs/proxmox/api.md, "Status codes").
  */
-function fromProxy(error: RequestError, problem: Extract<RequestProblem, {kind: 'status'}>, what: string): Failure {
+function fromProxy(error: RequestError, problem: Problem<'status'>, what: string): Failure {
   const node = /^\/nodes\/([^/]+)/.exec(error.path)?.[1]
   const name = node === undefined ? 'the node' : `node ${decodeURIComponent(node)}`
   const text = oneLine(problem.text)
@@ -323,13 +358,11 @@ function unknownOutcome(error: RequestError, what: string, why: string, details:
   })
 }
 
-type ProxyProblem = Extract<RequestProblem, {kind: 'proxy'}>
-
-function proxyDetails({retryAfterSeconds, status}: ProxyProblem): FailureDetails {
+function proxyDetails({retryAfterSeconds, status}: Problem<'proxy'>): FailureDetails {
   return {reason: 'proxy', status, ...(retryAfterSeconds !== undefined && {retryAfterSeconds})}
 }
 
-function proxyHint({retryAfterSeconds, status}: ProxyProblem): string {
+function proxyHint({retryAfterSeconds, status}: Problem<'proxy'>): string {
   const direct = 'connect directly to a node on port 8006'
   if (status === 413) return `The proxy limits the size of requests. Raise its limit, or ${direct}`
   if (status === 429) {
@@ -347,10 +380,7 @@ function withMeaning(meaning: ErrorClassification, message: string, details: Fai
   })
 }
 
-function untrustedHint(
-  {code, actual}: Extract<RequestProblem, {kind: 'certificate-untrusted'}>,
-  endpoint = 'URL',
-): Prose {
+function untrustedHint({code, actual}: Problem<'certificate-untrusted'>, endpoint = 'URL'): Prose {
   return code === 'UNKNOWN_FINGERPRINT'
     ? `The fingerprint ${actual ?? ''} is not known yet. Connect to the first endpoint to learn it, or set it in the configuration`
     : prose`To review and trust the certificate: ${homelab`auth login ${endpoint}`}; if your own CA signed it, add --ca-file FILE or set caFile`

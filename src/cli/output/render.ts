@@ -48,47 +48,23 @@ export async function render<Row>(
   const viewRows = view.rows === original ? value : withWholeSeconds(view.rows)
   const rows = (viewRows ?? (Array.isArray(value) ? value : [value])) as readonly Row[]
   const columns = view.columns ?? columnsOf(rows)
+
   // Checked for every format, so that a wrong name is also reported when the output is JSON.
   const selected = selectColumns(columns, options.columns, options.wide)
   if (selected.isErr()) return err(selected.error)
   const sorted = sortRows(rows, columns, options.sort)
   if (sorted.isErr()) return err(sorted.error)
-  let result = rows === value ? sorted.value : value
-  if (options.format !== 'table') result = jsonOutput(result)
-  if (options.fields !== undefined) {
-    const {selectFields} = await import('./fields.js')
-    const reduced = selectFields(
-      result,
-      options.fields,
-      columns.map(({key}) => key),
-      options.command,
-    )
-    if (reduced.isErr()) return err(reduced.error)
-    result = reduced.value
-  }
 
-  if (options.jq !== undefined) {
-    const {runJq} = await import('./jq.js')
-    // Like `jq -r`, print raw strings to scripts. On a terminal, control characters are replaced.
-    const filtered = await runJq(result, options.jq, options.signal, options.terminalWidth === undefined)
-    return options.terminalWidth === undefined ? filtered : filtered.map((text) => printableLines(text))
-  }
+  const document = await buildDocument(rows === value ? sorted.value : value, columns, options)
+  if (document.isErr()) return err(document.error)
+  if (options.jq !== undefined) return renderJq(document.value, options.jq, options)
 
   switch (options.format) {
     case 'json':
-      return ok(jsonText(result))
+      return ok(jsonText(document.value))
 
-    case 'yaml': {
-      const {Document, visit} = await import('yaml')
-      const document = new Document(result, {aliasDuplicateObjects: false})
-      visit(document, {
-        Scalar(_, scalar) {
-          if (typeof scalar.value === 'string' && hasInvisible(scalar.value.replaceAll('\n', '')))
-            scalar.type = 'QUOTE_DOUBLE'
-        },
-      })
-      return ok(escapeInvisible(document.toString({lineWidth: 0})))
-    }
+    case 'yaml':
+      return ok(await yamlText(document.value))
 
     case 'csv':
       // Without `--columns`, csv contains all fields, because scripts select them by name.
@@ -101,28 +77,73 @@ export async function render<Row>(
       if (view.text !== undefined) return ok(await renderText(view.text, view, options))
       const isList = view.rows !== undefined || Array.isArray(value)
       if (!isList) return ok(renderFields(rows[0] as Row, selected.value, options.hints, options.terminalWidth))
-      const {nowMs} = options
-      const maxWidth = options.wide === true ? undefined : options.terminalWidth
-      const isShort = maxWidth !== undefined && nowMs !== undefined && options.columns === undefined
-      const table = renderTable(sorted.value, isShort ? terminalColumns(columns, nowMs) : selected.value, {
-        header: options.header,
-        hints: options.hints,
-        mayDrop: options.columns === undefined,
-        ...(maxWidth !== undefined && {
-          maxWidth,
-          hiddenNote: (headers) => dim(hiddenColumnsLine(headers, maxWidth), options),
-        }),
-        ...(options.colored === true && {paint: await stateColors()}),
-      })
-      if (!options.header) return ok(table)
-      const parts = [
-        await renderText(view.headline ?? '', view, options),
-        table,
-        await renderText(view.footer ?? '', view, options),
-      ]
-      return ok(parts.filter((part) => part !== '').join('\n'))
+
+      const table = await renderList(sorted.value, columns, selected.value, options)
+      return ok(options.header ? await withHeadlineAndFooter(table, view, options) : table)
     }
   }
+}
+
+/** Returns the value that JSON, YAML and jq work with, reduced to the fields of `--json a,b`. */
+async function buildDocument<Row>(
+  value: object,
+  columns: readonly Column<Row>[],
+  {command, fields, format}: RenderOptions,
+): Promise<Result<object, Failure>> {
+  const document = format === 'table' ? value : jsonOutput(value)
+  if (fields === undefined) return ok(document)
+
+  const {selectFields} = await import('./fields.js')
+  const columnKeys = columns.map(({key}) => key)
+  return selectFields(document, fields, columnKeys, command)
+}
+
+/** Like `jq -r`, prints raw strings to scripts. On a terminal, control characters are replaced. */
+async function renderJq(document: object, program: string, options: RenderOptions): Promise<Result<string, Failure>> {
+  const {runJq} = await import('./jq.js')
+  const isRaw = options.terminalWidth === undefined
+  const filtered = await runJq(document, program, options.signal, isRaw)
+  return isRaw ? filtered : filtered.map((text) => printableLines(text))
+}
+
+async function yamlText(value: object): Promise<string> {
+  const {Document, visit} = await import('yaml')
+  const document = new Document(value, {aliasDuplicateObjects: false})
+  visit(document, {
+    Scalar(_, scalar) {
+      if (typeof scalar.value === 'string' && hasInvisible(scalar.value.replaceAll('\n', '')))
+        scalar.type = 'QUOTE_DOUBLE'
+    },
+  })
+  return escapeInvisible(document.toString({lineWidth: 0}))
+}
+
+async function renderList<Row>(
+  rows: readonly Row[],
+  columns: readonly Column<Row>[],
+  selected: readonly Column<Row>[],
+  options: RenderOptions,
+): Promise<string> {
+  const {nowMs} = options
+  const maxWidth = options.wide === true ? undefined : options.terminalWidth
+  const isShort = maxWidth !== undefined && nowMs !== undefined && options.columns === undefined
+
+  return renderTable(rows, isShort ? terminalColumns(columns, nowMs) : selected, {
+    header: options.header,
+    hints: options.hints,
+    mayDrop: options.columns === undefined,
+    ...(maxWidth !== undefined && {
+      maxWidth,
+      hiddenNote: (headers) => dim(hiddenColumnsLine(headers, maxWidth), options),
+    }),
+    ...(options.colored === true && {paint: await stateColors()}),
+  })
+}
+
+async function withHeadlineAndFooter<Row>(table: string, view: View<Row>, options: RenderOptions): Promise<string> {
+  const headline = await renderText(view.headline ?? '', view, options)
+  const footer = await renderText(view.footer ?? '', view, options)
+  return [headline, table, footer].filter((part) => part !== '').join('\n')
 }
 
 async function renderText<Row>(raw: Prose, view: View<Row>, options: RenderOptions): Promise<string> {

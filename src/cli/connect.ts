@@ -73,7 +73,9 @@ export async function hintsFor(
   const resolve = (env: AppEnvironment['env'], wanted?: string) =>
     resolveContext(configuration.value, env, wanted).unwrapOr(undefined)
   // HOMELAB_CONTEXT may have been set for this one command, or for the whole shell.
-  const usual = [resolve(environment.env), resolve({...environment.env, HOMELAB_CONTEXT: ''}) ?? []].flat()
+  const usual = [resolve(environment.env)]
+  const withoutVariable = resolve({...environment.env, HOMELAB_CONTEXT: ''})
+  if (withoutVariable !== undefined) usual.push(withoutVariable)
   if (usual.every((context) => context?.name === name)) return new Hints(platform)
   const endpoints = resolve(environment.env, name)?.endpoints ?? []
   const isUsualServer = usual.every((context) => context?.endpoints.some((url) => endpoints.includes(url)))

@@ -70,7 +70,11 @@ export class EndpointList {
    */
   order(): readonly string[] {
     const urls = [...this.#configured.map((endpoint) => endpoint.url), ...this.#learned()]
-    const rank = (url: string): number => (url === this.#current ? 0 : this.#failedLately(url) ? 2 : 1)
+    const rank = (url: string): number => {
+      if (url === this.#current) return 0
+      return this.#failedLately(url) ? 2 : 1
+    }
+
     return [...new Set(urls)].sort((a, b) => rank(a) - rank(b))
   }
 

@@ -467,6 +467,7 @@ export class Engine {
     const values = Object.entries(call.params ?? {})
       .filter(([name, value]) => value !== undefined && value !== null && isSecretParameter(name, String(value)))
       .flatMap(([, value]) => (Array.isArray(value) ? value.map(String) : [String(value)]))
+    // A server may quote a single variable of a container's `env`.
     return [...this.#secrets, ...values.flatMap((value) => value.split('\0'))]
   }
 

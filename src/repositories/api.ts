@@ -127,11 +127,8 @@ async function newestSchema() {
 function valuesOf({enum: choices, format, maximum, minimum, type = 'string'}: PropertySchema): string {
   if (choices !== undefined) return `one of: ${choices.join(', ')}`
   if (typeof format === 'object') return `${Object.keys(format).join('=…,')}=…`
-  const range =
-    minimum === undefined && maximum === undefined
-      ? ''
-      : maximum === undefined
-        ? `, at least ${minimum}`
-        : `, ${minimum ?? ''} to ${maximum}`
-  return `${typeof format === 'string' ? format : type}${range}`
+
+  const name = typeof format === 'string' ? format : type
+  if (maximum !== undefined) return `${name}, ${minimum ?? ''} to ${maximum}`
+  return minimum === undefined ? name : `${name}, at least ${minimum}`
 }

@@ -118,14 +118,9 @@ export class EntryRepository {
       const isId = name === kind.id || kind.idParts?.(id)[name] !== undefined
       const field = isId ? 'ID' : `--${flagFor(kind, name)}`
       const isSecret = Object.values(kind.fields).some(({api, type}) => api === name && type === 'secret')
-      const value = isId ? id : isSecret ? undefined : parameters[name]
-      const reason = reasonOf(problem, release)
-      const message =
-        value === undefined
-          ? reason === 'missing'
-            ? `missing ${field}`
-            : `${field}: ${reason}`
-          : `invalid value for ${field}: "${String(value)}" (${reason})`
+      const printableValue = isSecret ? undefined : parameters[name]
+      const value = isId ? id : printableValue
+      const message = invalidValueMessage(field, value, reasonOf(problem, release))
       return failAsync('invalid-parameter', message, {
         ...(isId && kind.example !== '' && {hint: `For example: ${kind.example}`}),
         details: {field, parameter: name, ...(value !== undefined && {value})},
@@ -186,7 +181,9 @@ export class EntryRepository {
  * it.
  */
 function withoutOffFlags({fields}: EntryKind, parameters: Parameters, isNew: boolean): Parameters {
-  const off = Object.values(fields).flatMap(({api, isOnIfSent}) => (isOnIfSent && parameters[api] === '0' ? api : []))
+  const off = Object.values(fields)
+    .filter(({api, isOnIfSent}) => isOnIfSent && parameters[api] === '0')
+    .map(({api}) => api)
   const rest = Object.fromEntries(Object.entries(parameters).filter(([name]) => !off.includes(name)))
   return isNew || off.length === 0 ? rest : {...rest, delete: [parameters['delete'] ?? [], off].flat().join(',')}
 }
@@ -195,4 +192,9 @@ function withoutOffFlags({fields}: EntryKind, parameters: Parameters, isNew: boo
 function flagFor({fields}: EntryKind, name: string): string {
   const parameter = name.replace(/\[\d+\]$/, '')
   return flagOf(Object.entries(fields).find(([, {api}]) => api === parameter)?.[0] ?? parameter)
+}
+
+function invalidValueMessage(field: string, value: unknown, reason: string): string {
+  if (value !== undefined) return `invalid value for ${field}: "${String(value)}" (${reason})`
+  return reason === 'missing' ? `missing ${field}` : `${field}: ${reason}`
 }

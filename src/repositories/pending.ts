@@ -20,7 +20,7 @@ export class PendingRepository {
       ([zones = [], controllers = [], vnets = []]) =>
         // The subnets of a VNet that will be deleted cannot be read.
         ResultAsync.combine(
-          vnets.flatMap(({state, vnet}) => (state === 'deleted' ? [] : this.sdn(`vnets/${String(vnet)}/subnets`))),
+          vnets.filter(({state}) => state !== 'deleted').map(({vnet}) => this.sdn(`vnets/${String(vnet)}/subnets`)),
         ).map((subnets) => [
           ...changed('zone', zones),
           ...changed('controller', controllers),

@@ -41,7 +41,8 @@ export function asFlag(value: unknown): boolean {
 }
 
 export function asGuestType(value: unknown): GuestType | undefined {
-  return value === 'qemu' || value === 'lxc' ? value : value === 'openvz' ? 'lxc' : undefined
+  if (value === 'openvz') return 'lxc'
+  return value === 'qemu' || value === 'lxc' ? value : undefined
 }
 
 /** Accepts any object. Its fields are validated when they are read. */

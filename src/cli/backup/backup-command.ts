@@ -20,7 +20,11 @@ export const backupNodeFlag = {
   node: textFlag('Node that stores the backup, if several have the same volume ID.', 'NODE'),
 }
 
-const asTick = (value: unknown): string => (value === true ? 'yes' : value === false ? 'no' : '')
+function asTick(value: unknown): string {
+  if (typeof value !== 'boolean') return ''
+  return value ? 'yes' : 'no'
+}
+
 const asFirstLine = (value: unknown): string => String(value ?? '').split('\n')[0] ?? ''
 
 export const backupColumns: readonly Column<WithCreatedAt<Backup>>[] = [

@@ -48,7 +48,7 @@ export function chartSvg(title: string, things: readonly Charted[]): string {
       ]),
       ...[0, 0.25, 0.5, 0.75, 1].map((share) => {
         const time = times[Math.round(share * (times.length - 1))] ?? ''
-        const anchor = share === 0 ? 'start' : share === 1 ? 'end' : 'middle'
+        const anchor = labelAnchor(share)
         return text(round(x(time)), top + HEIGHT + 18, timeLabel(times)(time), `text-anchor="${anchor}"`)
       }),
       ...lines.flatMap(({points}, i) => {
@@ -70,6 +70,12 @@ export function chartSvg(title: string, things: readonly Charted[]): string {
     '</svg>',
     '',
   ].join('\n')
+}
+
+/** Keeps the first and the last label of the time axis inside the chart. */
+function labelAnchor(share: number): string {
+  if (share === 0) return 'start'
+  return share === 1 ? 'end' : 'middle'
 }
 
 /** Draws a line, with gaps where nothing was measured. */

@@ -67,9 +67,8 @@ function withTarget(target: string, {message}: Failure): string {
 
 /** Returns the failures among several results, each with its target at the start of the message. */
 export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] {
-  return done.flatMap((result) =>
-    result.ok ? [] : {...result.error, message: withTarget(result.target, result.error)},
-  )
+  const failures = done.filter((result) => !result.ok)
+  return failures.map(({error, target}) => ({...error, message: withTarget(target, error)}))
 }
 
 /**
@@ -89,7 +88,7 @@ export function failedText({error, target}: {readonly error: Failure; readonly t
 
 /** Exit code of several results: 0 if all succeeded, 9 if some did. If all failed, the code that they share, or 9. */
 export function exitCodeOfResults(done: readonly TargetResult<unknown>[], requested: number): number {
-  const failures = done.flatMap((result): Failure[] => (result.ok ? [] : [result.error]))
+  const failures = done.filter((result) => !result.ok).map(({error}) => error)
   if (failures.length === 0) return 0
   const codes = new Set(failures.map((failed) => exitCodeOf(failed)))
   const [only] = codes

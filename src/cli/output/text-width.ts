@@ -44,7 +44,10 @@ const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu
 /** Makes a text from a server or guest safe to print as one line: it can neither move the cursor nor look like other text. */
 export function printable(text: string): string {
   if (isPlain(text)) return text
-  return text.replaceAll(INVISIBLE, (c) => (c === '\n' ? '\\n' : c === '\t' ? ' ' : escaped(c)))
+  return text.replaceAll(INVISIBLE, (character) => {
+    if (character === '\n') return '\\n'
+    return character === '\t' ? ' ' : escaped(character)
+  })
 }
 
 /** Like `printable`, but keeps line ends. */

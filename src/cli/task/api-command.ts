@@ -84,10 +84,13 @@ export abstract class ApiCommand extends BaseCommand {
       return this.present(task, {text: `${data} ended with ${task.exitStatus}`})
     }
 
-    const text =
-      typeof data === 'string' ? data : data === null || data === undefined ? '' : JSON.stringify(data, null, 2)
-    return this.present((data ?? null) as object, {text, verbatim: true})
+    return this.present((data ?? null) as object, {text: responseText(data), verbatim: true})
   }
+}
+
+function responseText(data: unknown): string {
+  if (data === null || data === undefined) return ''
+  return typeof data === 'string' ? data : JSON.stringify(data, null, 2)
 }
 
 /** Parses `key=value` pairs; a repeated key makes a list. Fails with `usage` if a pair has no key or no `=`. */

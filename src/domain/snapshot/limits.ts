@@ -21,7 +21,7 @@ const ZFS: ReadonlySet<string> = new Set(['zfs', 'zfspool'])
 /** The disks that a snapshot includes: all but CD-ROM drives and unused disks. */
 export function disksInSnapshot(type: GuestType, config: Readonly<Record<string, unknown>>): GuestDisk[] {
   const texts = Object.fromEntries(
-    Object.entries(config).flatMap(([key, value]) => (typeof value === 'string' ? [[key, value]] : [])),
+    Object.entries(config).filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
   )
   return disksOf(type, {now: texts, next: texts}).filter(({kind}) => kind !== 'cdrom' && kind !== 'unused')
 }

@@ -34,16 +34,15 @@ export function decidePruning(
   nowMs: number,
   timeZone: string,
 ): PruneDecision[] {
+  const exemption = (snapshot: Snapshot, time: number): PruneDecision['mark'] | undefined => {
+    if (snapshot.snapState !== undefined || snapshot.createdAt === undefined) return 'incomplete'
+    if (!any && !snapshot.automatic) return 'foreign'
+    return isInFuture(time * 1000, nowMs) ? 'dated-in-future' : undefined
+  }
+
   const items = snapshots.map((snapshot) => {
     const time = Math.floor(Date.parse(snapshot.createdAt ?? '') / 1000)
-    const mark: PruneDecision['mark'] | undefined =
-      snapshot.snapState !== undefined || snapshot.createdAt === undefined
-        ? 'incomplete'
-        : !any && !snapshot.automatic
-          ? 'foreign'
-          : isInFuture(time * 1000, nowMs)
-            ? 'dated-in-future'
-            : undefined
+    const mark = exemption(snapshot, time)
     return {snapshot, mark, time, ...(mark === undefined && {group: 'snapshots'})}
   })
   const decided = new Map(

@@ -27,6 +27,7 @@ import {Repository} from '../repository.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
+import {compact} from '../../domain/compact.js'
 
 /** A guest that a backup job includes, and its disks. */
 export interface IncludedGuest {
@@ -109,7 +110,7 @@ export class JobRepository extends Repository {
     return this.list().map((jobs) =>
       jobs.map(({fleecing = '', id, storage, vmids = []}) => {
         const scratch = parsePropertyString(fleecing, {defaultKey: 'enabled'}).get('storage')
-        return {id, vmids, storages: [storage, scratch].flatMap((name) => name ?? [])}
+        return {id, vmids, storages: compact([storage, scratch])}
       }),
     )
   }

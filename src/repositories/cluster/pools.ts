@@ -14,6 +14,7 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
+import {compact} from '../../domain/compact.js'
 
 export interface Pool {
   /** Name with the parent pools: `lab/inner`. */
@@ -84,9 +85,11 @@ export class PoolRepository extends Repository {
 }
 
 function membersFrom(rows: readonly Fields[]): FoundPoolMembers {
+  const guests = rows.filter((row) => asGuestType(row.type) !== undefined)
+  const storages = rows.filter((row) => row.type === 'storage')
   return {
-    vmids: rows.flatMap((row) => (asGuestType(row.type) === undefined ? [] : (asNumber(row.vmid) ?? []))),
-    storages: rows.flatMap((row) => (row.type === 'storage' ? (asText(row.storage) ?? []) : [])),
+    vmids: compact(guests.map((row) => asNumber(row.vmid))),
+    storages: compact(storages.map((row) => asText(row.storage))),
     others: rows
       .filter((row) => asGuestType(row.type) === undefined && row.type !== 'storage')
       .map((row) => asText(row.id) ?? asText(row.type) ?? 'unknown'),

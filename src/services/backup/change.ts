@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -98,13 +98,13 @@ export class BackupChangeService extends Service {
   /** @param text empty: remove the notes. An upload keeps its mark */
   setNotes(backup: Backup, text: string): ResultAsync<ChangedBackup, Failure> {
     const desired = (backup.uploaded ? withUploadMark(text) : text).trimEnd()
-    const isSo = (details: BackupDetails): boolean => (details.notes ?? '').trimEnd() === desired
+    const isApplied = (details: BackupDetails): boolean => (details.notes ?? '').trimEnd() === desired
     return this.show(backup).andThen((now) => {
-      if (isSo(now)) return okAsync({...now, changed: false})
+      if (isApplied(now)) return okAsync({...now, changed: false})
       return this.settled(
         this.backups.change(backup.node, backup.storage, backup.volume, {notes: desired}),
         backup,
-        isSo,
+        isApplied,
       )
     })
   }
@@ -113,21 +113,17 @@ export class BackupChangeService extends Service {
   private settled(
     change: ResultAsync<void, Failure>,
     backup: Backup,
-    isSo: (details: BackupDetails) => boolean,
+    isApplied: (details: BackupDetails) => boolean,
   ): ResultAsync<ChangedBackup, Failure> {
-    return change
-      .map((): Failure | undefined => undefined)
-      .orElse((failed) => (failed.kind === 'outcome-unknown' ? okAsync(failed) : errAsync(failed)))
-      .andThen((lost) =>
-        this.show(backup).andThen((after) =>
-          isSo(after)
-            ? ok({...after, changed: true})
-            : err(
-                lost ??
-                  failure('unexpected', `${backup.volume} did not change, although the server accepted the change`),
-              ),
-        ),
-      )
+    return this.steps<ChangedBackup>(async function* () {
+      const sent = await change
+      if (sent.isErr() && sent.error.kind !== 'outcome-unknown') return err(sent.error)
+
+      const after = yield* this.show(backup)
+      if (isApplied(after)) return ok({...after, changed: true})
+      if (sent.isErr()) return err(sent.error)
+      return err(failure('unexpected', `${backup.volume} did not change, although the server accepted the change`))
+    })
   }
 
   private async deleteOne(backup: Backup, waitOptions: WaitOptions): Promise<Result<DeletedBackup, Failure>> {

@@ -1,5 +1,5 @@
 import type {VolumeFile} from '../../domain/file/file.js'
-import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {seesBackups, type Permissions} from '../../domain/access/permissions.js'
 import {
   copyKey,
@@ -37,6 +37,7 @@ import {
   listingWarning,
 } from '../../domain/cluster/stalled.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 const PARALLEL = 4
 
@@ -181,34 +182,35 @@ export class BackupInventoryService extends Service {
   }
 
   private ofGuest(reference: BackupReference, places: BackupPlaces): ResultAsync<Backup, Failure> {
-    // The latest backup may be on a newly added storage, so get the current state of the storages.
-    return this.cluster.current({names: [reference.guest], storages: places.storages ?? 'all'}).andThen((resources) => {
-      const owner = ownerCalled(resources.guests, reference.guest)
-      if (owner.isErr()) return errAsync(owner.error)
-      const desired = owner.value === undefined ? undefined : [owner.value]
-      const listed = new ResultAsync(this.collect(resources, places, desired)).andThrough(
-        ({unseen}) => new ResultAsync(acceptSkipped(unseen, places)),
+    return this.steps<Backup>(async function* () {
+      // The latest backup may be on a newly added storage, so get the current state of the storages.
+      const resources = yield* this.cluster.current({names: [reference.guest], storages: places.storages ?? 'all'})
+      const owner = yield* ownerCalled(resources.guests, reference.guest)
+
+      const {backups, unseen} = yield* await this.collect(resources, places, owner === undefined ? undefined : [owner])
+      yield* await acceptSkipped(unseen, places)
+
+      const candidates = owner === undefined ? namedInNotes(backups, reference.guest) : backups
+      yield* sameOwner(candidates, reference.guest)
+
+      const nameless = owner === undefined ? namelessHint(resources.guests, undefined) : undefined
+      if (candidates.length === 0 && unseen.length > 0) {
+        return err({...notFoundInListed(`a backup of ${reference.guest}`, unseen), ...defined({hint: nameless})})
+      }
+
+      if (candidates.length === 0 && nameless !== undefined) return err(noGuest(reference.guest, resources.guests))
+
+      const isDefinite = unseen.length === 0 && nameless === undefined
+      const picked = pickBackup(candidates, reference).mapErr((failed) =>
+        failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
       )
-      return listed.andThen(({backups, unseen}) => {
-        const candidates = owner.value === undefined ? namedInNotes(backups, reference.guest) : backups
-        const owned = sameOwner(candidates, reference.guest)
-        if (owned.isErr()) return err(owned.error)
-        const nameless = owner.value === undefined ? namelessHint(resources.guests, undefined) : undefined
-        if (candidates.length === 0 && unseen.length > 0)
-          return err({...notFoundInListed(`a backup of ${reference.guest}`, unseen), ...defined({hint: nameless})})
-        if (candidates.length === 0 && nameless !== undefined) return err(noGuest(reference.guest, resources.guests))
-        const isDefinite = unseen.length === 0 && nameless === undefined
-        const picked = pickBackup(candidates, reference).mapErr((failed) =>
-          failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
-        )
-        if (picked.isOk() || owner.value === undefined || candidates.length > 0) return picked
-        return new ResultAsync(this.withPredecessor(picked.error, reference.guest, resources, places))
-      })
+      if (picked.isOk() || owner === undefined || candidates.length > 0) return picked
+      return this.#withPredecessor(picked.error, reference.guest, resources, places)
     })
   }
 
   /** Points to the backups of a deleted guest with the same name, which a rebuilt guest hides. */
-  private async withPredecessor(
+  async #withPredecessor(
     missing: Failure,
     name: string,
     resources: ClusterResources,
@@ -258,9 +260,9 @@ export class BackupInventoryService extends Service {
     )
     const guests = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
     const backups = answers.flatMap((answer) => (answer.ok ? answer.value : [])).map((row) => named(row, guests))
-    const failed = answers.flatMap((answer, index) =>
-      answer.ok ? [] : {...answer, node: places[index]?.nodes[0] ?? ''},
-    )
+    const failed = answers
+      .map((answer, index) => ({...answer, node: places[index]?.nodes[0] ?? ''}))
+      .filter((answer) => !answer.ok)
     return {
       backups: await this.inOrder(backups, guests, options),
       unseen: failed.map(({error, node, target}) => ({
@@ -487,9 +489,10 @@ function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Fai
 
 /** The guests that have a name according to their backups, except those that are now listed under another name. */
 function ownersInNotes(backups: readonly Backup[], name: string, guests: readonly Guest[]): Owner[] {
-  return namedInNotes(backups, name)
-    .filter((backup) => !guests.some((guest) => isBackupOf(backup, guest) && !isNameUnknown(guest)))
-    .flatMap(({type, vmid}) => (vmid === undefined ? [] : defined({type, vmid})))
+  const owned = namedInNotes(backups, name).filter(
+    (backup) => !guests.some((guest) => isBackupOf(backup, guest) && !isNameUnknown(guest)),
+  )
+  return compact(owned.map(({type, vmid}) => vmid !== undefined && defined({type, vmid})))
 }
 
 /** The backups whose notes start with a guest's name, as the default notes of a job do. */

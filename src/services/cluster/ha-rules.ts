@@ -1,6 +1,6 @@
-import {okAsync, ResultAsync} from 'neverthrow'
+import {ok, okAsync, ResultAsync} from 'neverthrow'
 
-import {failAsync, type Failure} from '../../domain/failure.js'
+import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -74,40 +74,35 @@ export class HaRuleService extends Service {
   }
 
   planCreate(request: HaRule & Pick<NewHaRule, 'kind'>): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
-    const {kind, name} = request
-    const targets = {names: request.guests, selectors: [], all: false}
-    // An HA group can only prefer nodes.
-    const feature = kind === 'avoid' ? 'An HA rule that avoids nodes' : `Keeping guests ${kind}`
-    const gate = kind === 'nodes' ? okAsync(undefined) : this.releases.require(feature, '9.0')
-    return gate
-      .andThen(() => this.list())
-      .andThen((rules) =>
-        rules.some((rule) => rule.name === name)
-          ? failAsync('already-exists', `HA rule "${name}" already exists`, {
-              isDefinite: true,
-              hint: prose`See: ${homelab`proxmox ha rule list`}`,
-            })
-          : okAsync(undefined),
-      )
-      .andThen(() => this.pve.service(GuestService).select(undefined, targets))
-      .andThen((guests) => ResultAsync.combine([okAsync(guests), this.ha.members(), this.hasRules()] as const))
-      .andThen(([guests, members, hasRules]) => {
-        const strangers = guests.filter((guest) => !members.some(({vmid}) => vmid === guest.vmid))
-        if (strangers.length > 0) {
-          const names = strangers.map(({vmid}) => nameIn(guests, vmid))
-          return failAsync('refused', `not under HA: ${names.join(', ')}`, {
-            hint: prose`Put them under HA first: ${homelab`proxmox ha add ${names}`}`,
-          })
-        }
+    return this.steps(async function* () {
+      const {kind, name} = request
+      // An HA group can only prefer nodes.
+      const feature = kind === 'avoid' ? 'An HA rule that avoids nodes' : `Keeping guests ${kind}`
+      if (kind !== 'nodes') yield* this.releases.require(feature, '9.0')
 
-        const change: HaRuleChange = {...request, guests: guests.map(({vmid}) => nameIn(guests, vmid)), changed: true}
-        return okAsync(
-          makePlan<HaRuleChange, HaRuleChange>({
-            preview: change,
-            apply: () => this.ha.createRule({...request, name, guests}, hasRules).map(() => change),
-          }),
-        )
-      })
+      const rules = yield* this.list()
+      if (rules.some((rule) => rule.name === name)) {
+        return fail('already-exists', `HA rule "${name}" already exists`, {
+          isDefinite: true,
+          hint: prose`See: ${homelab`proxmox ha rule list`}`,
+        })
+      }
+
+      const targets = {names: request.guests, selectors: [], all: false}
+      const guests = yield* this.pve.service(GuestService).select(undefined, targets)
+      const [members, hasRules] = yield* ResultAsync.combine([this.ha.members(), this.hasRules()] as const)
+      const unmanaged = guests.filter((guest) => !members.some(({vmid}) => vmid === guest.vmid))
+      if (unmanaged.length > 0) {
+        const names = unmanaged.map(({vmid}) => nameIn(guests, vmid))
+        return fail('refused', `not under HA: ${names.join(', ')}`, {
+          hint: prose`Put them under HA first: ${homelab`proxmox ha add ${names}`}`,
+        })
+      }
+
+      const change: HaRuleChange = {...request, guests: guests.map(({vmid}) => nameIn(guests, vmid)), changed: true}
+      const apply = () => this.ha.createRule({...request, name, guests}, hasRules).map(() => change)
+      return ok(makePlan<HaRuleChange, HaRuleChange>({preview: change, apply}))
+    })
   }
 
   planDelete(name: string): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {

@@ -33,7 +33,8 @@ export default class TaskWhy extends TaskCommand<TaskExplanation> {
 
 function textOf(explained: TaskExplanation): Prose {
   const {type, id, node, state, exitStatus, guest, lines, causes, next} = explained
-  const about = guest === undefined ? (id === undefined ? '' : ` of ${id}`) : ` of ${guestLabel(guest)}`
+  const subject = guest === undefined ? id : guestLabel(guest)
+  const about = subject === undefined ? '' : ` of ${subject}`
   const ended = {
     running: 'is still running',
     ok: 'succeeded',

@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, failureDocument, type Failure} from '../../domain/failure.js'
 import {guestLabel, nameOf, topicOf} from '../../domain/guest.js'
@@ -57,10 +58,8 @@ function testText(test: BackupTest): Prose {
 
 /** Text from a guest must not be able to start a line of its own, which could pose as a result. */
 function indented(lines: readonly (Prose | false | undefined)[]): Prose {
-  return joinProse(
-    lines.flatMap((line) => (line ? singleLine(line) : [])),
-    '\n  ',
-  )
+  const shown = compact(lines).filter((line) => line !== '')
+  return joinProse(shown.map(singleLine), '\n  ')
 }
 
 /** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */
@@ -82,10 +81,14 @@ export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
 
 /** Returns an error for each test that is not `ok` in the JSON document. */
 export function testErrors(outcomes: readonly Outcome[]): Failure[] {
-  return outcomes.flatMap((outcome) => {
-    if (!('result' in outcome) || outcome.result === 'booted') return []
-    return {...failureOf(outcome), message: oneLine(`${nameOf(outcome)}: ${outcome.result}: ${outcome.reason}`)}
-  })
+  const errors: Failure[] = []
+  for (const outcome of outcomes) {
+    if (!('result' in outcome) || outcome.result === 'booted') continue
+
+    errors.push({...failureOf(outcome), message: oneLine(`${nameOf(outcome)}: ${outcome.result}: ${outcome.reason}`)})
+  }
+
+  return errors
 }
 
 function failureOf({hint, reason, result}: Pick<BackupTest, 'hint' | 'reason' | 'result'>): Failure {

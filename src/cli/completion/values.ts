@@ -130,9 +130,8 @@ function forApi(asked: Asked, isParameter: boolean): Candidate[] {
 
   const typed = asked.current.split('/').slice(0, -1)
   const start = typed.map((part) => `${part}/`).join('')
-  const next = new Set(
-    templates.flatMap(({parts}) => (isLike(parts, typed) ? (parts[typed.length] ?? []) : [])).filter(Boolean),
-  )
+  const matching = templates.filter(({parts}) => isLike(parts, typed))
+  const next = new Set(matching.map(({parts}) => parts[typed.length] ?? '').filter(Boolean))
   return [...next].flatMap((part): Candidate[] =>
     part.startsWith('{')
       ? (IN_PATHS[part.slice(1, -1)]?.(asked) ?? []).map(([word, meaning = '']) => [start + word, meaning])

@@ -15,10 +15,12 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
   if (findings.length === 0) return 'no problems found'
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
-  const blocks = merged(findings).flatMap(({check, code, evidence, fix, message, severity, subject}) => {
+  const blocks: Prose[] = []
+  for (const {check, code, evidence, fix, message, severity, subject} of merged(findings)) {
     const count = (counts.get(check) ?? 0) + 1
     counts.set(check, count)
-    if (count > maxPerCheck) return []
+    if (count > maxPerCheck) continue
+
     // One command can fix several problems, so it is printed only once.
     const isNew = fix !== undefined && !fixes.has(String(fix))
     if (isNew) fixes.add(String(fix))
@@ -31,8 +33,9 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
       advice: singleLine(isTerminal ? explanation : (evidence ?? '')),
       ...(isNew && {fix: isTerminal ? prose`To fix it: ${fix}` : fix}),
     })
-    return joinProse(lines, '\n')
-  })
+    blocks.push(joinProse(lines, '\n'))
+  }
+
   const hidden = [...counts].flatMap(([check, count]) =>
     count > maxPerCheck ? [prose`${count - maxPerCheck} more: ${homelab`doctor --check ${check}`}`] : [],
   )

@@ -51,5 +51,7 @@ function pairsFromFlags(type: GuestType, flags: SetFlags): string[] {
     memory: withUnit(flags.memory),
     swap: withUnit(flags.swap),
   }
-  return Object.entries(values).flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`))
+  return Object.entries(values)
+    .filter(([, value]) => value !== undefined)
+    .map(([key, value]) => `${key}=${value}`)
 }

@@ -43,13 +43,14 @@ export class HistoryStore {
    * @param onDamaged called with the path of each file that cannot be read
    */
   list(endpoints: readonly string[], onDamaged: (file: string) => void): HistoryRecord[] {
-    return this.ids().flatMap((id) => {
+    const records: HistoryRecord[] = []
+    for (const id of this.ids()) {
       const record = this.read(id)
       if (record === 'damaged') onDamaged(this.fileOf(id))
-      return typeof record === 'object' && record.endpoints.some((endpoint) => endpoints.includes(endpoint))
-        ? record
-        : []
-    })
+      if (typeof record === 'object') records.push(record)
+    }
+
+    return records.filter((record) => record.endpoints.some((endpoint) => endpoints.includes(endpoint)))
   }
 
   /** Reserves the next ID, and removes the oldest records. */

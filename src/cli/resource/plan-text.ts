@@ -151,7 +151,8 @@ function summaryOf(reports: readonly ResourceReport[]): string {
 
 function countsText(counts: Readonly<Record<string, number>>): string {
   return Object.entries(counts)
-    .flatMap(([word, count]) => (count === 0 ? [] : `${count} ${word}`))
+    .filter(([, count]) => count !== 0)
+    .map(([word, count]) => `${count} ${word}`)
     .join(', ')
 }
 

@@ -117,7 +117,9 @@ export function topLines(state: TopState, {columns, isPiped, rows}: Screen, pain
   const all = sample.resources.guests.filter(({template}) => !template).length
   const search =
     filter === '' && !isTyping ? '' : `filter: ${filter}${isTyping ? '_' : ''} (${busy.length} of ${all} guests)  `
-  const keys = KEYS.flatMap(([key, short]) => (short === '' ? [] : `${key} ${short}`)).join('  ')
+  const keys = KEYS.filter(([, short]) => short !== '')
+    .map(([key, short]) => `${key} ${short}`)
+    .join('  ')
   const foot =
     problem ??
     (asked === undefined ? `${search}${isTyping ? '' : keys}` : `${asked.question} y: yes, any other key: no`)

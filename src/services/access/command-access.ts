@@ -117,9 +117,8 @@ export class CommandAccess extends Service {
     if (reason !== 'forbidden' || line === undefined) return failed
     // Some refusals do not name the missing privilege, so the known privileges of the command are checked.
     const checked = await this.check(line, []).unwrapOr([])
-    const missing = byPath(
-      checked.flatMap(({granted, ...requirement}) => (granted ? [] : `${requirement.path} ${requirement.privilege}`)),
-    )
+    const denied = checked.filter(({granted}) => !granted)
+    const missing = byPath(denied.map((requirement) => `${requirement.path} ${requirement.privilege}`))
     const [first, ...others] = missing
     if (first === undefined) return failed
     if (others.length === 0 && first.privileges.length === 1) return this.withGrant(failed, first, grantee)

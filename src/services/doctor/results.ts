@@ -12,7 +12,7 @@ export function evaluateResults<T>(
   results: readonly TargetResult<T>[],
   judge: (values: T[]) => Diagnosis[],
 ): Diagnosis[] {
-  const failed = results.flatMap((result) => (result.ok ? [] : [result]))
+  const failed = results.filter((result) => !result.ok)
   const [first] = failed
   const where = failed.length === results.length ? undefined : failed.map(({target}) => target).join(', ')
   return [...judge(valuesOf(results)), ...(first === undefined ? [] : [notChecked(check, first.error, where)])]

@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {changedKeys, type RecordedChange} from '../../domain/history/record.js'
 import {keyOf, type Resource} from '../../domain/resource/resource.js'
@@ -177,7 +178,7 @@ async function read({id, kind}: Scope, pve: Pve): Promise<Snapshot> {
   }
 
   const found = await kind.read(reader.value, id)
-  return {resources: [found.unwrapOr(undefined) ?? []].flat(), covers: () => found.isOk()}
+  return {resources: compact([found.unwrapOr(undefined)]), covers: () => found.isOk()}
 }
 
 function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedChange[] {
@@ -238,7 +239,7 @@ function isChange(change: RecordedChange): boolean {
 /** The names of the secrets that a request sets or removes. */
 function secretsIn({parameters}: EntryRequest, {secrets = {}}: ResourceKind): string[] {
   const removed = [parameters['delete'] ?? []].flat().flatMap((keys) => keys.split(','))
-  return Object.entries(secrets).flatMap(([name, key]) =>
-    Object.hasOwn(parameters, key) || removed.includes(key) ? name : [],
-  )
+  return Object.entries(secrets)
+    .filter(([, key]) => Object.hasOwn(parameters, key) || removed.includes(key))
+    .map(([name]) => name)
 }

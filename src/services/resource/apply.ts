@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
+import {compact} from '../../domain/compact.js'
 import {withDetails, type Failure} from '../../domain/failure.js'
 import type {Desired, Resource} from '../../domain/resource/resource.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
@@ -62,7 +63,7 @@ export class ApplyService extends Service {
   }
 
   private apply({checked, context, others}: Survey, options: ApplyOptions): ResultAsync<Applied, Failure> {
-    const risky = checked.flatMap(({assessment, change}) => (assessment?.canLockOut === true ? (change ?? []) : []))
+    const risky = compact(checked.filter(({assessment}) => assessment?.canLockOut).map(({change}) => change))
     const execution = new Execution(context, new Set(risky), options)
     const applied = () =>
       execution.done
@@ -73,9 +74,8 @@ export class ApplyService extends Service {
     return safeTry(async function* () {
       yield* await execution.run()
       let result = context.changes.length === 0 ? {comparisons: checked, unknown: []} : await compareAgain()
-      const waiting = result.comparisons.flatMap(({present}) =>
-        context.restart === true && needsRestart(present) ? (present ?? []) : [],
-      )
+      const resources = compact(result.comparisons.map(({present}) => present))
+      const waiting = context.restart ? resources.filter(needsRestart) : []
       for (const resource of waiting) {
         options.onStep?.({text: `restart ${titleOf(resource)}`})
         const restarted = await kindOf(resource).restart?.(resource, execution.context())

@@ -211,7 +211,9 @@ export class EntryResource implements ResourceKind {
       const digest = present?.digest !== undefined && accepted.get('digest') !== undefined && {digest: present.digest}
       if (action === 'delete') return this.request(reader, method, id, {...digest}, row)
 
-      const repeated = Object.values(this.entry.fields).flatMap(({api, isRepeated}) => (isRepeated === true ? api : []))
+      const repeated = Object.values(this.entry.fields)
+        .filter(({isRepeated}) => isRepeated)
+        .map(({api}) => api)
       const sent = new Set([...keys, ...repeated, ...accepted.required()])
       const values = Object.fromEntries(Object.entries(settings).filter(([key]) => sent.has(key)))
       const removed = keys.filter((key) => settings[key] === undefined)

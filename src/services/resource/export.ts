@@ -121,9 +121,9 @@ function exported(reader: ClusterReader, resource: Resource): ResultAsync<Export
       if (Object.keys(part?.settings ?? {}).length > 0) document[format.kind] = toDocument(format, part?.settings ?? {})
     }
 
-    const secrets = Object.entries(kind.secrets ?? {}).flatMap(([name, key]) =>
-      resource.secrets?.includes(key) === true ? name : [],
-    )
+    const secrets = Object.entries(kind.secrets ?? {})
+      .filter(([, key]) => resource.secrets?.includes(key))
+      .map(([name]) => name)
     const hasPending = (resource.pending?.length ?? 0) > 0
     return ok({kind: resource.kind, id: resource.id, title: titleOf(resource), document, secrets, hasPending})
   })

@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {creationDifferences, settingDifferences} from '../../domain/resource/differences.js'
@@ -71,7 +72,7 @@ export function reportOf(comparison: Comparison, assessment: Assessment = {}, sh
   const sent = change?.secrets ?? []
   const stays = (key: string) => !desired.isAbsent && change?.keys.includes(key) !== true
   const pending = unlessEmpty(present?.pending?.filter(stays).map((key) => fileKeyOf(present, key)))
-  const notes = [unfinished ?? [], present === undefined ? [] : (kind.notes?.(desired, present) ?? [])].flat()
+  const notes = compact([unfinished, present && kind.notes?.(desired, present)]).flat()
   const sources = change?.action === 'create' ? creationDifferences(kind, desired.document) : []
   return defined({
     kind: desired.kind,

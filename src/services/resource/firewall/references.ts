@@ -83,7 +83,7 @@ function usesOfRemoved({id, keys, settings}: Edit, context: Context): ResultAsyn
       const hint = 'Keep it, or remove the rules and IP set members that refer to it'
       return [{key, failure: failure('refused', `${nameOf(key)} is still used by ${users.join(', ')}`, {hint})}]
     })
-    const unread = [...firewalls].flatMap(([user, states]) => (states === undefined ? user : []))
+    const unread = [...firewalls].filter(([, states]) => states === undefined).map(([user]) => user)
     const unchecked = gaps.length > 0 ? [...unread, 'guests that this login cannot see'] : unread
     const warning = `could not check whether these firewalls use ${removed.map(nameOf).join(', ')}: ${unchecked.join(', ')}`
     return ok({refusals, warnings: unchecked.length > 0 ? [warning] : []})

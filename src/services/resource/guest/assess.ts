@@ -133,7 +133,9 @@ function variableRefusals({keys}: Change, {guest}: GuestState): Refusal[] {
 /** Assesses the inverse change, and describes the parts that `undo` would refuse with the same login. */
 function irreversibleParts(change: Change, state: GuestState, rules: RuleContext): string[] {
   // The volume of a moved disk has no name yet, so its inverse cannot be assessed.
-  const moved = diskChanges(change, state).flatMap(({isMove, key}) => (isMove ? key : []))
+  const moved = diskChanges(change, state)
+    .filter(({isMove}) => isMove)
+    .map(({key}) => key)
   const inverse = {...change, keys: change.keys.filter((key) => !moved.includes(key)), settings: state.settings}
   // Model the change as pending, so that detached volumes still belong to the guest.
   const after = {...state, settings: change.settings, running: state.settings}

@@ -1,5 +1,6 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
+import {compact} from '../../../domain/compact.js'
 import {failAsync, type Failure} from '../../../domain/failure.js'
 import type {Unfinished} from '../../../domain/guest-config/origin.js'
 import {vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
@@ -85,7 +86,8 @@ export function resumeFromSource(
 export function creationServices({described = [], reader}: PlanContext): Pve {
   const pve = reader.pve.fresh()
   // Reserve the VMIDs of guests with `absent: true` too. Otherwise their files would refer to the new guest.
-  const vmids = described.flatMap(({id, kind}) => (kind === 'vm' || kind === 'lxc' ? (vmidIn(id) ?? []) : []))
+  const guests = described.filter(({kind}) => kind === 'vm' || kind === 'lxc')
+  const vmids = compact(guests.map(({id}) => vmidIn(id)))
   pve.service(VmidPicker).reserve(vmids)
   return pve
 }

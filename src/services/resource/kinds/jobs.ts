@@ -109,7 +109,9 @@ function assessBackupJob(change: Change, context: PlanContext, row: Values) {
 class BackupJobResource extends ConfigResource {
   override check({all, exclude, pool, vmids}: Document): Mistake[] {
     const given = {vmids: itemsOf(vmids).length > 0, all: isOn(all), pool: itemsOf(pool).length > 0}
-    const [first, ...others] = Object.entries(given).flatMap(([name, isGiven]) => (isGiven ? name : []))
+    const [first, ...others] = Object.entries(given)
+      .filter(([, isGiven]) => isGiven)
+      .map(([name]) => name)
     if (given.vmids && itemsOf(exclude).length > 0) others.push('exclude')
     return others.map((name) => ({path: [name], message: `conflicts with ${first}`, remedy: 'remove one of them'}))
   }

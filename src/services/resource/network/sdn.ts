@@ -79,9 +79,13 @@ class StagedSdnEntry extends SdnEntry {
 
   references(id: string, settings: Settings): Reference[] {
     const named = Object.entries({...this.split(id).place.values, ...settings})
-    return named.flatMap(([key, value]) =>
-      REFERENCES[key] === undefined ? [] : {kind: REFERENCES[key], id: String(value), key},
-    )
+    const references: Reference[] = []
+    for (const [key, value] of named) {
+      const kind = REFERENCES[key]
+      if (kind !== undefined) references.push({kind, id: String(value), key})
+    }
+
+    return references
   }
 
   unfinished(desired: Desired, _present: Resource | undefined, context: PlanContext) {

@@ -155,11 +155,16 @@ export function complete(
     const typed = words.slice(0, -1)
     const [context] = typed.flatMap((_, index) => splitLeadingContexts(typed.slice(index)).contexts)
     const found = answer(words, vocabulary, new CachedNames(root, folder, context, patienceMs))
-    const lines = found === 'files' ? [':files'] : shell === 'bash' ? forBash(words, found) : found.map(lineOf)
+    const lines = answerLines(shell, words, found)
     process.stdout.write(lines.map((line) => `${line}\n`).join(''))
   } catch {
     // Error messages would disturb the command line.
   }
+}
+
+function answerLines(shell: string, words: readonly string[], found: Answer): string[] {
+  if (found === 'files') return [':files']
+  return shell === 'bash' ? forBash(words, found) : found.map(lineOf)
 }
 
 const FRESH_MS = 5000

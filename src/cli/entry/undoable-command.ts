@@ -149,7 +149,9 @@ export abstract class UndoableCommand extends BaseCommand {
       },
       report(result) {
         if (result.isErr() && isOutcomeUnknown(result.error)) return
-        state = result.isOk() ? 'made' : change.isAtomic ? 'rejected' : 'stopped'
+
+        const stateAfterFailure = change.isAtomic ? 'rejected' : 'stopped'
+        state = result.isOk() ? 'made' : stateAfterFailure
         send({type: state})
       },
       async finish(reason) {

@@ -89,7 +89,9 @@ export async function undoChange(
   answer: Answer | undefined,
 ): Promise<WatchdogOutcome> {
   if (answer === 'rejected') return {type: 'unchanged'}
-  const inFlight: InFlight = answer === undefined ? (job.isAtomic ? 'only' : 'last') : 'none'
+
+  const unansweredRequest = job.isAtomic ? 'only' : 'last'
+  const inFlight: InFlight = answer === undefined ? unansweredRequest : 'none'
   return (await pve.service(RevertService).revert(job.recorded, inFlight)).match(
     (type): WatchdogOutcome => (type === 'undone' || answer === 'made' ? {type: 'undone', reason} : {type}),
     (failed) => ({type: 'failed', failure: failed}),

@@ -19,6 +19,8 @@ import {
 } from './action-command.js'
 import {overcommitFlag, memoryCeilingFlag, policyOf} from '../placement-flags.js'
 
+const MANNER_TEXT = {online: 'without downtime', restart: 'with a restart', offline: 'stopped'}
+
 /**
  * Default number of parallel migrations. It is low, because the nodes' networks and disks also serve the running
  * guests.
@@ -127,8 +129,8 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   protected override sentence(moved: MovedGuest): string {
     if (!moved.changed) return `${guestLabel(moved)} is already on ${moved.node}`
     if (moved.upid !== undefined) return moved.upid
-    const how =
-      moved.manner === 'online' ? 'without downtime' : moved.manner === 'restart' ? 'with a restart' : 'stopped'
+
+    const how = MANNER_TEXT[moved.manner ?? 'offline']
     return `${guestLabel(moved)} moved from ${moved.from} to ${moved.node}, ${how}`
   }
 

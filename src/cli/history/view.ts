@@ -70,13 +70,19 @@ function changesText(changes: readonly ChangeView[]): string {
   return texts.join('; ')
 }
 
-function changeView({after, before, id, kind, replacedData, secrets, state, title}: RecordedChange): ChangeView {
+function changeView(change: RecordedChange): ChangeView {
+  const {after, before, id, kind, replacedData, secrets, title} = change
   const format = kindNamed(kind)
-  const action: ChangeView['action'] =
-    state === 'confirmed' ? (before === undefined ? 'create' : after === undefined ? 'delete' : 'update') : 'unknown'
+  const action = recordedAction(change)
   const differences =
     format === undefined || action === 'unknown'
       ? []
       : settingDifferences(format, changedKeys(before, after), before ?? {}, after ?? {})
   return defined({kind, id, title, action, differences, secrets, replacedData})
+}
+
+function recordedAction({after, before, state}: RecordedChange): ChangeView['action'] {
+  if (state !== 'confirmed') return 'unknown'
+  if (before === undefined) return 'create'
+  return after === undefined ? 'delete' : 'update'
 }

@@ -147,8 +147,10 @@ class CommandTree {
   /** Suggests commands for a topic without a verb: `nodes`, `vm backups db`, `snapshot db`. */
   #withoutVerb(topic: Path, noun: string, given: readonly string[]): readonly Path[] {
     const isSingular = noun === topic.at(-1)
-    const command =
-      isSingular && given.length > 0 ? (this.#isVerb(given[0]) ? undefined : TOPIC_COMMANDS.get(noun)) : 'list'
+    const namesOneItem = isSingular && given.length > 0
+    if (namesOneItem && this.#isVerb(given[0])) return []
+
+    const command = namesOneItem ? TOPIC_COMMANDS.get(noun) : 'list'
     return topic.length > 0 && command !== undefined && this.isCommand([...topic, command])
       ? [this.#line([...topic, command].join(' '), given)]
       : []
@@ -200,7 +202,8 @@ class CommandTree {
     const ofVms = topic.length === 0 ? below(['vm']) : []
     if (ofVms.length > 0) return ofVms.slice(0, 1)
     const typo = closestTypo(word, this.#below(topic))
-    return typo === undefined ? (topic.length === 0 ? this.#endingWith(word) : []) : [[...topic, typo].join(' ')]
+    if (typo !== undefined) return [[...topic, typo].join(' ')]
+    return topic.length === 0 ? this.#endingWith(word) : []
   }
 
   /** Finds commands by their last word: `login` means `auth login`. */

@@ -61,19 +61,17 @@ function nextRunText({enabled, nextRunAt}: JobView, nowMs: number): string {
 }
 
 /** Describes the guests of a job, e.g. `web, db`, `all but scratch` or `pool lab on pve1`. */
-export function coverageOf({
-  all,
-  exclude,
-  guests,
-  node,
-  pool,
-}: Pick<JobView, 'all' | 'exclude' | 'guests' | 'node' | 'pool'>): string {
-  const who = guests === undefined ? (all ? 'all' : pool === undefined ? 'none' : `pool ${pool}`) : guestNames(guests)
-  return [
-    who,
-    ...(exclude.length > 0 ? [`but ${guestNames(exclude)}`] : []),
-    ...(node === undefined ? [] : [`on ${node}`]),
-  ].join(' ')
+export function coverageOf(job: Pick<JobView, 'all' | 'exclude' | 'guests' | 'node' | 'pool'>): string {
+  const parts = [selectionText(job)]
+  if (job.exclude.length > 0) parts.push(`but ${guestNames(job.exclude)}`)
+  if (job.node !== undefined) parts.push(`on ${job.node}`)
+  return parts.join(' ')
+}
+
+function selectionText({all, guests, pool}: Pick<JobView, 'all' | 'guests' | 'pool'>): string {
+  if (guests !== undefined) return guestNames(guests)
+  if (all) return 'all'
+  return pool === undefined ? 'none' : `pool ${pool}`
 }
 
 export function guestNames(guests: readonly JobGuest[]): string {

@@ -101,8 +101,8 @@ function unreachable(url: string, {code = '', message, name}: NodeJS.ErrnoExcept
     }
   }
 
-  const isLate = name === 'AbortError' || name === 'TimeoutError'
-  return cannot('unreachable', url, isLate ? 'timed out' : code === '' ? message : code)
+  if (name === 'AbortError' || name === 'TimeoutError') return cannot('unreachable', url, 'timed out')
+  return cannot('unreachable', url, code === '' ? message : code)
 }
 
 function interrupted(url: string): Failure {

@@ -45,15 +45,12 @@ async function start(runtime: Runtime, plan: ProcessPlan): Promise<ProcessEnd> {
   const [{spawn}, {constants}] = await Promise.all([import('node:child_process'), import('node:os')])
   // Inherited streams let the program detect a terminal.
   const ours = runtime.pipesChildren === true ? 'pipe' : 'inherit'
+  const stdioMode = (stream: ProcessPlan['stderr' | 'stdin' | 'stdout']) => (stream === 'pass' ? ours : 'pipe')
   const child = spawn(plan.program, [...plan.args], {
     cwd: runtime.cwd,
     env: {...runtime.env, ...plan.env},
     windowsVerbatimArguments: plan.windowsVerbatimArguments,
-    stdio: [
-      plan.stdin === 'none' ? 'ignore' : plan.stdin === 'pass' ? ours : 'pipe',
-      plan.stdout === 'pass' ? ours : 'pipe',
-      plan.stderr === 'pass' ? ours : 'pipe',
-    ],
+    stdio: [plan.stdin === 'none' ? 'ignore' : stdioMode(plan.stdin), stdioMode(plan.stdout), stdioMode(plan.stderr)],
   })
   const stop = (): void => void child.kill('SIGTERM')
   plan.signal?.addEventListener('abort', stop)

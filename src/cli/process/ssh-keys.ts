@@ -75,11 +75,14 @@ function keysFromAgent(runtime: Runtime, signal: AbortSignal): ResultAsync<strin
 }
 
 function agentFailure(error: Error & {code?: number | string | null}): Failure {
-  const why =
-    error.code === 'ENOENT' ? 'ssh-add not found' : error.code === 1 ? 'the agent has no keys' : 'no SSH agent running'
-  return failure('usage', `--ssh-key-agent: ${why}`, {
+  return failure('usage', `--ssh-key-agent: ${agentProblem(error.code)}`, {
     hint: 'Start the agent and add a key (ssh-add), or use a file: --ssh-key ~/.ssh/id_ed25519.pub',
   })
+}
+
+function agentProblem(code: unknown): string {
+  if (code === 'ENOENT') return 'ssh-add not found'
+  return code === 1 ? 'the agent has no keys' : 'no SSH agent running'
 }
 
 /**

@@ -192,5 +192,9 @@ function listDifference(before: readonly string[], after: readonly string[]): st
   const marked = (mark: string, items: readonly string[]): string[] => items.map((item) => `${mark} ${item}`)
   const changes = diffArrays([...before], [...after], {maxEditLength: MAX_EDITS})
   if (changes === undefined) return [...marked('-', before), ...marked('+', after)]
-  return changes.flatMap(({added, removed, value}) => marked(added ? '+' : removed ? '-' : ' ', value))
+  return changes.flatMap(({added, removed, value}) => {
+    if (added) return marked('+', value)
+    if (removed) return marked('-', value)
+    return marked(' ', value)
+  })
 }

@@ -102,8 +102,9 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport | WebPage
     }
 
     if (flags.stdin) return
-    const why = this.globals['no-input'] ? '--no-input is set' : streams.isTerminal ? undefined : 'stdin is redirected'
-    if (why === undefined) return
+    if (streams.isTerminal && !this.globals['no-input']) return
+
+    const why = this.globals['no-input'] ? '--no-input is set' : 'stdin is redirected'
     this.fail('usage', `a console needs a terminal: ${why}`, {
       hint: 'Run it in a terminal, or send piped input with --stdin',
     })

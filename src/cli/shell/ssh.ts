@@ -73,7 +73,8 @@ export class Ssh {
       return errAsync(notSimulated('open an SSH session or use options of ssh', hint))
     }
 
-    const input = run.stdin === 'pass' ? runtime.stdin : run.stdin === 'none' ? undefined : run.stdin
+    const stdin = run.stdin === 'pass' ? runtime.stdin : run.stdin
+    const input = stdin === 'none' ? undefined : stdin
     const simulated = this.pve.service(SimulatedHostsService).run({host, words: ['sh', '-c', line], input})
     return new ResultAsync(simulated).map(async ({exitCode, stderr, stdout}) => {
       if (run.stdout === 'pass') runtime.stdout.write(stdout)

@@ -42,7 +42,9 @@ export function storageSecrets(
     native: {...(needsPassword && {password: new Secret('')}), ...Object.fromEntries(files)},
     read: () =>
       ResultAsync.combine([
-        ...(needsPassword ? [password(flags, question ?? '', {prompt, runtime})] : []),
+        ...(needsPassword
+          ? [password(flags, question ?? '', {prompt, runtime}).map((secret): [string, Secret] => ['password', secret])]
+          : []),
         ...files.map(([option, file]) =>
           readTextFile(path.resolve(runtime.cwd, file)).map((text): [string, Secret] => [
             option,
@@ -58,13 +60,9 @@ function password(
   flags: StorageFlagValues,
   question: string,
   {prompt, runtime}: Terminal,
-): ResultAsync<[string, Secret], Failure> {
+): ResultAsync<Secret, Failure> {
   const file = flags['password-file']
-  const secret =
-    file !== undefined
-      ? secretInFile('--password-file', file, runtime)
-      : flags['password-stdin'] === true
-        ? secretOnStdin('--password-stdin', runtime)
-        : prompt.secret(question, '--password-stdin or --password-file')
-  return secret.map((value) => ['password', value])
+  if (file !== undefined) return secretInFile('--password-file', file, runtime)
+  if (flags['password-stdin']) return secretOnStdin('--password-stdin', runtime)
+  return prompt.secret(question, '--password-stdin or --password-file')
 }

@@ -90,7 +90,7 @@ export class CommandAccess extends Service {
       this.guestPaths(line).andThen((guests) => {
         const placed = needed.flatMap(({path: top, privileges}) => {
           const chosen = paths.filter((path) => path.startsWith(`${top}/`))
-          const named = chosen.length > 0 ? chosen : top === '/vms' ? guests : []
+          const named = chosen.length === 0 && top === '/vms' ? guests : chosen
           return privileges.flatMap((privilege) =>
             (named.length > 0 && !isForNewGuest(line, privilege) ? named : [top]).map((path) => `${path} ${privilege}`),
           )

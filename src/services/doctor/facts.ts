@@ -235,13 +235,10 @@ export class Facts {
    * because that works even while the daemon is busy.
    */
   private reach(node: string): ResultAsync<unknown, Failure> {
-    return this.within(this.pve.repository(GuestRepository).list(node, 'lxc')).orElse((failed) =>
-      isUnanswered(failed)
-        ? this.within(this.pve.repository(NodeRepository).version(node))
-        : failed.kind === 'unreachable'
-          ? err(failed)
-          : ok(undefined),
-    )
+    return this.within(this.pve.repository(GuestRepository).list(node, 'lxc')).orElse((failed) => {
+      if (isUnanswered(failed)) return this.within(this.pve.repository(NodeRepository).version(node))
+      return failed.kind === 'unreachable' ? err(failed) : ok(undefined)
+    })
   }
 
   private once<T>(name: string, read: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {

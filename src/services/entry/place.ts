@@ -36,14 +36,14 @@ export class PlaceService extends Service {
           )
     const values = parent === undefined ? {} : {[parent.name]: choice.parent ?? ''}
     return gate
-      .andThen(() =>
-        owner === undefined
-          ? okAsync<Place, Failure>({base: '', values: {}})
-          : owner === 'node'
-            ? this.node(choice.node).map((node): Place => ({base: '', values: {node}}))
-            : this.firewall(choice, owner === 'firewall-rules'),
-      )
+      .andThen(() => this.ownerPlace(owner, choice))
       .map((place) => ({...place, values: {...place.values, ...values}}))
+  }
+
+  private ownerPlace(owner: EntryKind['owner'], choice: PlaceChoice): ResultAsync<Place, Failure> {
+    if (owner === undefined) return okAsync({base: '', values: {}})
+    if (owner === 'node') return this.node(choice.node).map((node) => ({base: '', values: {node}}))
+    return this.firewall(choice, owner === 'firewall-rules')
   }
 
   /**

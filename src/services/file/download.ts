@@ -237,18 +237,21 @@ function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload
 }
 
 function alreadyExists(download: PlannedDownload, existing: Volume): Failure {
-  const {checksum, place, sizeBytes} = download
+  const {place, sizeBytes} = download
   const {volume} = existing
-  const difference =
-    sizeBytes !== undefined && existing.sizeBytes !== undefined && sizeBytes !== existing.sizeBytes
-      ? ` with ${formatSize(existing.sizeBytes)} instead of ${formatSize(sizeBytes)}`
-      : checksum === undefined
-        ? ''
-        : ', and the checksum of an existing file cannot be checked'
+  const difference = differenceText(download, existing)
   return failure('already-exists', `${fileLabel({...place, volume})} already exists${difference}`, {
     hint: prose`Choose another name with --name, or delete the file first: ${deleteCommand(download)}`,
     details: {volume, ...defined({sizeBytes: existing.sizeBytes, urlSizeBytes: sizeBytes})},
   })
+}
+
+function differenceText({checksum, sizeBytes}: PlannedDownload, existing: Volume): string {
+  if (sizeBytes !== undefined && existing.sizeBytes !== undefined && sizeBytes !== existing.sizeBytes) {
+    return ` with ${formatSize(existing.sizeBytes)} instead of ${formatSize(sizeBytes)}`
+  }
+
+  return checksum === undefined ? '' : ', and the checksum of an existing file cannot be checked'
 }
 
 function notOffered(word: string, failed: Failure): Failure {

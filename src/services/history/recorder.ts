@@ -194,6 +194,7 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
     const isKnown = {before: old !== undefined || before.covers(id), after: current !== undefined || after.covers(id)}
     // A create request also fails if another client has just created the resource, which is then not our change.
     const mayBeForeign = old === undefined && current !== undefined && !watch.isWritten
+    const outcome: RecordedChange['state'] = isKnown.after && !mayBeForeign ? 'confirmed' : 'unconfirmed'
     // Secrets of a new resource need no undo, because the undo deletes the resource.
     const secrets = old === undefined || watch.id === undefined ? [] : [...watch.secrets]
     return defined({
@@ -203,11 +204,7 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
       identity: resource.identity,
       before: old?.settings,
       after: current?.settings,
-      state: isKnown.before
-        ? isKnown.after && !mayBeForeign
-          ? ('confirmed' as const)
-          : ('unconfirmed' as const)
-        : ('unreadable' as const),
+      state: isKnown.before ? outcome : ('unreadable' as const),
       secrets: secrets.length > 0 ? secrets : undefined,
       replacedData: (old !== undefined && watch.replacedData) || undefined,
     })
@@ -219,13 +216,17 @@ function combined(first: RecordedChange, second: RecordedChange): RecordedChange
   if (!isChange(first)) return second
   const {before: _, ...last} = second
   const secrets = [...new Set([...(first.secrets ?? []), ...(second.secrets ?? [])])]
-  const state = first.state === 'unreadable' ? first.state : second.state === 'unreadable' ? 'confirmed' : second.state
   return {
     ...last,
     ...defined({before: first.before, replacedData: first.replacedData}),
-    state,
+    state: combinedState(first, second),
     ...(secrets.length > 0 && {secrets}),
   }
+}
+
+function combinedState(first: RecordedChange, second: RecordedChange): RecordedChange['state'] {
+  if (first.state === 'unreadable') return 'unreadable'
+  return second.state === 'unreadable' ? 'confirmed' : second.state
 }
 
 function isChange(change: RecordedChange): boolean {

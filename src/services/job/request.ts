@@ -102,21 +102,23 @@ export function jobAfterChange(
  * exclusions.
  */
 export function checkComplete({vmids, all, pool, exclude, schedule}: JobOptions): Result<void, Failure> {
+  if (schedule === undefined) {
+    return fail('usage', 'missing schedule', {hint: SCHEDULE_HINT, details: {field: 'schedule'}})
+  }
+
+  const hint = 'Name guests, or use --all or --pool'
+  const invalid = (field: string, message: string) => fail('usage', message, {hint, details: {field}})
   const selectionCount = [vmids !== undefined, all === true, pool !== undefined].filter(Boolean).length
-  const problem =
-    schedule === undefined
-      ? (['missing schedule', 'schedule'] as const)
-      : selectionCount === 0
-        ? (['missing guests', 'guest'] as const)
-        : selectionCount > 1
-          ? (['a job can have a list of guests, all guests, or a pool, but only one of these', 'guest'] as const)
-          : vmids !== undefined && exclude !== undefined
-            ? (['--exclude cannot be used with a list of guests', 'exclude'] as const)
-            : undefined
-  if (problem === undefined) return ok(undefined)
-  const [message, field] = problem
-  const hint = field === 'schedule' ? SCHEDULE_HINT : 'Name guests, or use --all or --pool'
-  return fail('usage', message, {hint, details: {field}})
+  if (selectionCount === 0) return invalid('guest', 'missing guests')
+  if (selectionCount > 1) {
+    return invalid('guest', 'a job can have a list of guests, all guests, or a pool, but only one of these')
+  }
+
+  if (vmids !== undefined && exclude !== undefined) {
+    return invalid('exclude', '--exclude cannot be used with a list of guests')
+  }
+
+  return ok()
 }
 
 export function badSchedule(schedule: string, rest: string): Failure {

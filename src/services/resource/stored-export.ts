@@ -81,9 +81,11 @@ export function changesSince(earlier: StoredExport, present: Export): ResourceRe
       if (cause !== undefined || !isCovered) return {...unknownReport(kind, id, cause?.failure ?? OTHER_VERSION), title}
     }
 
-    const differences = current === undefined ? [] : documentDifferences(old?.document ?? {kind}, current.document)
+    if (current === undefined) return {kind, id, title, action: 'delete'}
+
+    const differences = documentDifferences(old?.document ?? {kind}, current.document)
     const change = differences.length > 0 ? 'update' : 'none'
-    const action = current === undefined ? 'delete' : old === undefined ? 'create' : change
+    const action = old === undefined ? 'create' : change
     return {kind, id, title, action, ...defined({differences: differences.length > 0 ? differences : undefined})}
   })
 

@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
@@ -243,7 +244,7 @@ export function listableStorages(
         (node) => online.includes(node) && (only === undefined || node === only),
       )
       const first = suitable.find((node) => available.has(`${node} ${storage}`)) ?? suitable[0]
-      const chosen = shared ? (first === undefined ? [] : [first]) : suitable
+      const chosen = shared ? compact([first]) : suitable
       return chosen.map((node) => ({storage, node, shared}))
     })
 }
@@ -292,6 +293,7 @@ function rowsByNode(definition: StorageDefinition, {nodes, storages}: ClusterRes
     const here = storages.find((nodeStorage) => nodeStorage.storage === storage && nodeStorage.node === node)
     // Proxmox VE reports the last values of an offline node for five minutes.
     const available = here?.available === true && !offline.has(node)
+    const availability = available ? 'available' : 'unknown'
     return {
       storage,
       node,
@@ -299,7 +301,7 @@ function rowsByNode(definition: StorageDefinition, {nodes, storages}: ClusterRes
       content,
       shared,
       enabled,
-      status: enabled ? (available ? 'available' : 'unknown') : 'disabled',
+      status: enabled ? availability : 'disabled',
       ...(available && figures(here)),
     }
   })
@@ -310,13 +312,7 @@ function rowOf(
   rows: readonly NodeStorageRow[],
 ): StorageRow {
   const availableRows = rows.filter(({status}) => status === 'available')
-  const status = !enabled
-    ? 'disabled'
-    : availableRows.length === 0
-      ? 'unknown'
-      : availableRows.length < rows.length
-        ? 'partly'
-        : 'available'
+  const status = enabled ? overallAvailability(availableRows.length, rows.length) : 'disabled'
   return {
     storage,
     type,
@@ -327,6 +323,11 @@ function rowOf(
     status,
     ...figures(shared ? availableRows[0] : sumOf(rows)),
   }
+}
+
+function overallAvailability(availableNodes: number, allNodes: number): StorageRow['status'] {
+  if (availableNodes === 0) return 'unknown'
+  return availableNodes < allNodes ? 'partly' : 'available'
 }
 
 function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; readonly usedBytes?: number} {

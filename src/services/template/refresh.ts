@@ -217,10 +217,11 @@ export class TemplateRefreshService extends Service {
     const [builtAt, now] = [Date.parse(provenance.builtAt), this.pve.serverClock.now()]
     // A build date in the future comes from a wrong clock, so the template may have any age.
     const isOld = olderThanMs !== undefined && (isInFuture(builtAt, now) || now - builtAt >= olderThanMs)
-    const reason =
-      checksumText(checksum.value) === provenance.checksum ? (isOld ? 'too-old' : undefined) : 'image-changed'
+    const hasImageChanged = checksumText(checksum.value) !== provenance.checksum
     const judged = {...built, image: image.value, checksum: checksum.value}
-    if (reason === undefined) return ok(judged)
+    if (!hasImageChanged && !isOld) return ok(judged)
+
+    const reason = hasImageChanged ? 'image-changed' : 'too-old'
     if (config['lock'] !== undefined) {
       return fail('locked', `${guestLabel(guest)} is locked (${String(config['lock'])})`, {
         hint: prose`To see running tasks: ${homelab`proxmox task list`}`,
@@ -275,16 +276,17 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
   const {name, vmid} = guest
   if (provenance?.vmid === vmid && provenance.replacedAt === undefined && name !== undefined)
     return ok({guest: {...guest, name}, config, provenance})
-  const why =
-    provenance === undefined
-      ? 'it was not built by "template build"'
-      : provenance.replacedAt === undefined
-        ? `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
-        : 'a newer template has replaced it'
+  const why = whyNotRebuildable(provenance)
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
     hint: prose`Build a new template: ${homelab`proxmox template build IMAGE --name NAME`}`,
     details: {reason: NOT_OURS, vmid, node: guest.node},
   })
+}
+
+function whyNotRebuildable(provenance: Provenance | undefined): string {
+  if (provenance === undefined) return 'it was not built by "template build"'
+  if (provenance.replacedAt !== undefined) return 'a newer template has replaced it'
+  return `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
 }
 
 /** The name of the new template until it replaces the old one. */

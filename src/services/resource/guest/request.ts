@@ -64,7 +64,8 @@ export function withVmDevices(request: VmCreateRequest, desired: Desired): Resul
     const isPlaced = disks.every(({storage}) => storage !== undefined)
     const {layers} = withDefaults(request, defined({storage: isPlaced ? disks[0]?.storage : undefined}))
     const {diskBytes: size, ...rest} = layers.requested
-    const bootBytes = source.kind === 'image' ? (image?.sizeBytes ?? size) : named.length === 0 ? size : undefined
+    const needsBootSize = source.kind === 'image' || named.length === 0
+    const bootBytes = needsBootSize ? (image?.sizeBytes ?? size) : undefined
     return {...request, hardware, layers: {...layers, requested: {...rest, ...defined({diskBytes: bootBytes})}}}
   })
 }

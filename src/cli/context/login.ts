@@ -1,9 +1,9 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
 import type {ContextSettings, Login, TrustSetting} from '../../config/configuration.js'
 import type {NewLogin} from '../../config/contexts.js'
 import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
-import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {ProxySettings} from '../../proxmox/settings.js'
@@ -59,34 +59,33 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
     return failAsync('usage', '--fingerprint: invalid SHA-256 fingerprint', {hint: 'use 32 hex bytes: AA:BB:…'})
   }
 
-  return probeCertificate(request.url, {proxy: request.proxy, signal: request.signal}).andThen(
-    (certificate): ResultAsync<TrustSetting, Failure> => {
-      const shown = certificate.fingerprint256
-      if (given !== undefined)
-        return given === shown
-          ? okAsync({kind: 'pin', fingerprint: shown})
-          : errAsync(mismatch(request.url, given, shown))
-      // A public CA must not overrule the fingerprint or CA that the user has chosen for this address.
-      const stricter = request.contexts.filter(
-        ({trust}) => trust.kind === 'ca' || (trust.kind === 'pin' && trust.fingerprint !== shown),
-      )
-      if (certificate.trustedBySystem && stricter.length === 0) return okAsync({kind: 'system'})
-      request.show(certificateLines(certificate))
-      const names = stricter.filter((context) => request.renewable.includes(context)).map(({name}) => name)
-      if (names.length > 0)
-        request.show([`If you trust it, this server can receive the saved logins of: ${names.join(', ')}`])
-      return request.prompt
-        .confirm(
-          'Trust this certificate?',
-          prose`--fingerprint ${shown}, after you have compared it on the node: ${FINGERPRINT_COMMAND}`,
-        )
-        .andThen((yes): ResultAsync<TrustSetting, Failure> =>
-          yes
-            ? okAsync({kind: 'pin', fingerprint: shown})
-            : failAsync('refused', 'cancelled: certificate not trusted, nothing was sent to the server'),
-        )
-    },
-  )
+  return safeTry(async function* () {
+    const certificate = yield* probeCertificate(request.url, {proxy: request.proxy, signal: request.signal})
+    const shown = certificate.fingerprint256
+    const pin: TrustSetting = {kind: 'pin', fingerprint: shown}
+    if (given !== undefined) {
+      return given === shown ? ok(pin) : err(mismatch(request.url, given, shown))
+    }
+
+    // A public CA must not overrule the fingerprint or CA that the user has chosen for this address.
+    const stricter = request.contexts.filter(
+      ({trust}) => trust.kind === 'ca' || (trust.kind === 'pin' && trust.fingerprint !== shown),
+    )
+    if (certificate.trustedBySystem && stricter.length === 0) return ok<TrustSetting>({kind: 'system'})
+
+    request.show(certificateLines(certificate))
+    const names = stricter.filter((context) => request.renewable.includes(context)).map(({name}) => name)
+    if (names.length > 0) {
+      request.show([`If you trust it, this server can receive the saved logins of: ${names.join(', ')}`])
+    }
+
+    const isTrusted = yield* request.prompt.confirm(
+      'Trust this certificate?',
+      prose`--fingerprint ${shown}, after you have compared it on the node: ${FINGERPRINT_COMMAND}`,
+    )
+    if (!isTrusted) return fail('refused', 'cancelled: certificate not trusted, nothing was sent to the server')
+    return ok(pin)
+  })
 }
 
 function certificateLines(certificate: ServerCertificate): Prose[] {

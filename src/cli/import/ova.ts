@@ -1,8 +1,8 @@
 import {existsSync} from 'node:fs'
 import path from 'node:path'
-import {okAsync, ok, type Result, type ResultAsync} from 'neverthrow'
-import {fail, failAsync, type Failure} from '../../domain/failure.js'
-import {parseChecksum, parseOvaUrl, type Checksum} from '../../domain/file/image.js'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {parseChecksum, parseOvaUrl} from '../../domain/file/image.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import type {RemoteOva} from '../../services/import/transfer.js'
 import type {Runtime} from '../process/runtime.js'
@@ -25,12 +25,11 @@ export function remoteOva(
   flags: ImportFlags,
   context: Context,
 ): ResultAsync<RemoteOva | undefined, Failure> {
-  const parsed: Result<Checksum | undefined, Failure> =
-    flags.checksum === undefined ? ok(undefined) : parseChecksum(flags.checksum)
-  return parsed.asyncAndThen((checksum): ResultAsync<RemoteOva | undefined, Failure> => {
-    if (/^https?:\/\//i.test(source)) return okAsync(undefined).andThen(() => parseOvaUrl(source, checksum))
+  return safeTry(async function* () {
+    const checksum = flags.checksum === undefined ? undefined : yield* parseChecksum(flags.checksum)
+    if (/^https?:\/\//i.test(source)) return parseOvaUrl(source, checksum)
     if (/\.(?:img|qcow2|raw|vmdk)$/i.test(source)) {
-      return failAsync('usage', `"${source}" is a single disk, not a VM`, {
+      return fail('usage', `"${source}" is a single disk, not a VM`, {
         hint: prose`For a new VM: ${homelab`proxmox vm create NAME --image VOLUME`}. For an existing one: ${homelab`proxmox vm disk import NAME VOLUME`}`,
         details: {field: 'source', value: source},
       })
@@ -38,18 +37,17 @@ export function remoteOva(
 
     const isOva = /\.ova$/i.test(source)
     const isLocal = /^\.{0,2}\//.test(source) || (isOva && existsSync(path.resolve(context.runtime.cwd, source)))
-    if (!isLocal) return okAsync(undefined).andThen(() => checkUnused(flags))
+    if (!isLocal) return checkUnused(flags)
     if (!isOva) {
-      return failAsync('usage', `cannot upload "${source}": it is not an .ova file`, {
+      return fail('usage', `cannot upload "${source}": it is not an .ova file`, {
         hint: prose`Pack an OVF folder first, with the descriptor as the first file: ${runOn('this-computer')`tar -cf vm.ova vm.ovf *.vmdk`}`,
         details: {field: 'source', value: source},
       })
     }
 
-    return uploadSource(context.runtime, source, {signal: context.signal}).map((bytes) => {
-      context.onClose(() => bytes.close())
-      return {kind: 'file', name: path.basename(source), bytes, checksum}
-    })
+    const bytes = yield* uploadSource(context.runtime, source, {signal: context.signal})
+    context.onClose(() => bytes.close())
+    return ok<RemoteOva>({kind: 'file', name: path.basename(source), bytes, checksum})
   })
 }
 

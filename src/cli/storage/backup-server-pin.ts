@@ -1,5 +1,5 @@
-import {okAsync, type ResultAsync} from 'neverthrow'
-import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
 import {formatTime} from '../../domain/time/format.js'
@@ -17,30 +17,28 @@ export function backupServerPin(
   {prompt, show, signal}: {readonly prompt: Prompt; readonly signal: AbortSignal; show(line: string): void},
 ): ResultAsync<string | undefined, Failure> {
   const host = server.includes(':') ? `[${server}]` : server
-  return probeCertificate(`https://${host}:${port}`, {publicOnly: true, signal})
-    .mapErr((failed) =>
-      failure(failed.kind, `cannot read the certificate of the backup server: ${failed.message}`, {
-        hint: 'If this machine cannot reach the server, use --fingerprint (see: proxmox-backup-manager cert info) or --trusted-certificate',
-        details: {server, port},
-      }),
+  return safeTry(async function* () {
+    const certificate = yield* probeCertificate(`https://${host}:${port}`, {publicOnly: true, signal}).mapErr(
+      (failed) =>
+        failure(failed.kind, `cannot read the certificate of the backup server: ${failed.message}`, {
+          hint: 'If this machine cannot reach the server, use --fingerprint (see: proxmox-backup-manager cert info) or --trusted-certificate',
+          details: {server, port},
+        }),
     )
-    .andThen((certificate): ResultAsync<string | undefined, Failure> => {
-      if (certificate.trustedBySystem) return okAsync(undefined)
-      const {fingerprint256, issuer, subject, url, validTo} = certificate
-      show(`${url} uses a certificate that no public CA has signed:`)
-      show(`  SHA-256 fingerprint  ${fingerprint256}`)
-      show(`  subject              ${subject}`)
-      show(`  issuer               ${issuer}`)
-      show(`  valid to             ${formatTime(validTo)}`)
-      return prompt
-        .confirm(
-          'Is this the certificate of your backup server?',
-          `--fingerprint ${fingerprint256}, once you have compared it`,
-        )
-        .andThen((yes): ResultAsync<string | undefined, Failure> =>
-          yes
-            ? okAsync(fingerprint256)
-            : failAsync('refused', 'cancelled: the certificate was not confirmed', {hint: COMPARE}),
-        )
-    })
+    if (certificate.trustedBySystem) return ok(undefined)
+
+    const {fingerprint256, issuer, subject, url, validTo} = certificate
+    show(`${url} uses a certificate that no public CA has signed:`)
+    show(`  SHA-256 fingerprint  ${fingerprint256}`)
+    show(`  subject              ${subject}`)
+    show(`  issuer               ${issuer}`)
+    show(`  valid to             ${formatTime(validTo)}`)
+
+    const isConfirmed = yield* prompt.confirm(
+      'Is this the certificate of your backup server?',
+      `--fingerprint ${fingerprint256}, once you have compared it`,
+    )
+    if (!isConfirmed) return fail('refused', 'cancelled: the certificate was not confirmed', {hint: COMPARE})
+    return ok(fingerprint256)
+  })
 }

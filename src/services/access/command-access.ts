@@ -86,24 +86,26 @@ export class CommandAccess extends Service {
    */
   check(line: CommandLine, paths: readonly string[]): ResultAsync<readonly CheckedPrivilege[], Failure> {
     const seedStorage = paths.find((path) => path.startsWith('/storage/'))?.split('/')[2]
-    return this.needed([line], seedStorage).andThen((needed) =>
-      this.guestPaths(line).andThen((guests) => {
-        const placed = needed.flatMap(({path: top, privileges}) => {
-          const chosen = paths.filter((path) => path.startsWith(`${top}/`))
-          const named = chosen.length === 0 && top === '/vms' ? guests : chosen
-          return privileges.flatMap((privilege) =>
-            (named.length > 0 && !isForNewGuest(line, privilege) ? named : [top]).map((path) => `${path} ${privilege}`),
-          )
-        })
-        return ResultAsync.combine(
-          byPath(placed).map(({path, privileges}) =>
-            this.held(path).map((held) =>
-              privileges.map((privilege) => ({privilege, path, granted: held.includes(privilege)})),
-            ),
+    return this.steps(async function* () {
+      const needed = yield* this.needed([line], seedStorage)
+      const guests = yield* this.#guestPaths(line)
+      const placed = needed.flatMap(({path: top, privileges}) => {
+        const chosen = paths.filter((path) => path.startsWith(`${top}/`))
+        const named = chosen.length === 0 && top === '/vms' ? guests : chosen
+        return privileges.flatMap((privilege) =>
+          (named.length > 0 && !isForNewGuest(line, privilege) ? named : [top]).map((path) => `${path} ${privilege}`),
+        )
+      })
+
+      const checked = yield* ResultAsync.combine(
+        byPath(placed).map(({path, privileges}) =>
+          this.held(path).map((held) =>
+            privileges.map((privilege) => ({privilege, path, granted: held.includes(privilege)})),
           ),
-        ).map((checked) => checked.flat())
-      }),
-    )
+        ),
+      )
+      return ok(checked.flat())
+    })
   }
 
   /**
@@ -148,7 +150,7 @@ export class CommandAccess extends Service {
     return this.access.permissions(path).map((permissions) => Object.keys(permissions[path] ?? {}))
   }
 
-  private guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
+  #guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
     return this.cluster
       .resources('vm')
       .map(({guests}) => words.flatMap((word) => findGuestsByName(guests, word).map(({vmid}) => `/vms/${vmid}`)))

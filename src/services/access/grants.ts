@@ -1,4 +1,4 @@
-import {okAsync, ResultAsync} from 'neverthrow'
+import {ok, okAsync, ResultAsync} from 'neverthrow'
 
 import type {Grant, Role} from '../../domain/access/grant.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -51,19 +51,25 @@ export class GrantService extends Service {
         okAsync({
           ...creation,
           preview: {...creation.preview, grant},
-          apply: (options: ApplyOptions) =>
-            creation.apply(options).andThen((done) =>
-              this.grants
-                .change(grant, false)
-                .map(() => ({...done, grant}))
-                .mapErr((failed) => ({
-                  ...failed,
-                  message: `${grant.subject} was created, but without a role: ${failed.message}`,
-                  hint: prose`To grant the role: ${homelab`proxmox acl add ${grant.path} --role ${grant.role} --${grant.type} ${grant.subject}`}`,
-                })),
-            ),
+          apply: (options: ApplyOptions) => this.createAndGrant(creation, grant, options),
         }),
     )
+  }
+
+  private createAndGrant<P extends object, D extends TaskResult>(
+    creation: Plan<P, D>,
+    grant: Grant,
+    options: ApplyOptions,
+  ): ResultAsync<D & {readonly grant: Grant}, Failure> {
+    return this.steps(async function* () {
+      const done = yield* creation.apply(options)
+      yield* this.grants.change(grant, false).mapErr((failed) => ({
+        ...failed,
+        message: `${grant.subject} was created, but without a role: ${failed.message}`,
+        hint: prose`To grant the role: ${homelab`proxmox acl add ${grant.path} --role ${grant.role} --${grant.type} ${grant.subject}`}`,
+      }))
+      return ok({...done, grant})
+    })
   }
 
   planRemove(grant: Grant): ResultAsync<Plan<GrantChange, GrantChange>, Failure> {

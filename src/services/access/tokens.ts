@@ -1,4 +1,4 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
 
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
@@ -47,19 +47,20 @@ export class AccessService extends Service {
   createToken(userid: string, name: string, role: string | undefined): ResultAsync<NewToken, Failure> {
     const comment = 'homelab command line'
     const privilegeSeparation = role !== undefined
-    return this.withRequiredExpiry((expire) =>
-      this.access.createToken(userid, name, {comment, expire, privilegeSeparation}),
-    ).andThen((token): ResultAsync<NewToken, Failure> => {
-      if (role === undefined) return okAsync(token)
-      return this.grants
-        .change({path: '/', type: 'token', subject: token.id, role, propagates: true}, false)
-        .map(() => token)
-        .orElse((cause) =>
-          this.access
-            .deleteToken(userid, name)
-            .andThen((): ResultAsync<NewToken, Failure> => errAsync(cause))
-            .mapErr((last) => (last === cause ? cause : leftOver(token.id, cause))),
-        )
+    return this.steps(async function* () {
+      const token = yield* this.withRequiredExpiry((expire) =>
+        this.access.createToken(userid, name, {comment, expire, privilegeSeparation}),
+      )
+      if (role === undefined) return ok(token)
+
+      const granted = await this.grants.change(
+        {path: '/', type: 'token', subject: token.id, role, propagates: true},
+        false,
+      )
+      if (granted.isOk()) return ok(token)
+
+      const deleted = await this.access.deleteToken(userid, name)
+      return err(deleted.isOk() ? granted.error : leftOver(token.id, granted.error))
     })
   }
 

@@ -1,4 +1,5 @@
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
@@ -38,27 +39,27 @@ interface Placed {
 /** Adds disks to guests: new ones, existing volumes, and copies of others. */
 export class DiskPlaceService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  private readonly storages = this.pve.service(StorageCheck)
+  readonly #storages = this.pve.service(StorageCheck)
   private readonly releases = this.pve.service(ReleaseGate)
 
   /** @param ssh adds a folder or device of the node, which is reserved for root@pam */
   place(type: GuestType, nameOrId: string, desired: RequestedDisk, ssh?: NodeShell): ResultAsync<DevicePlan, Failure> {
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      return checkUnlocked(target, `${desired.action} a disk`, {protection: type === 'lxc'})
-        .andThen(() => readRequestedDisk(guest, settings, desired))
-        .asyncAndThen((spec): ResultAsync<PlannedChange, Failure> => {
-          const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
-          if (held !== undefined && !held.unused) return this.planForAttached(target, held, spec, desired)
-          return diskToKeep(target, spec, desired).asyncAndThen((kept) =>
-            kept === undefined
-              ? this.check(target, spec, desired)
-                  .map((placed) => this.planned(target, placed, desired))
-                  .andThen((planned) => this.withRootRoute(target, planned, ssh))
-              : this.planForAttached(target, kept, spec, desired),
-          )
-        })
-    })
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        yield* checkUnlocked(target, `${desired.action} a disk`, {protection: type === 'lxc'})
+        const spec = yield* readRequestedDisk(guest, settings, desired)
+
+        const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
+        if (held !== undefined && !held.unused) return this.#planForAttached(target, held, spec, desired)
+
+        const kept = yield* diskToKeep(target, spec, desired)
+        if (kept !== undefined) return this.#planForAttached(target, kept, spec, desired)
+
+        const placed = yield* this.#check(target, spec, desired)
+        return this.withRootRoute(target, this.#planned(target, placed, desired), ssh)
+      }),
+    )
   }
 
   /** Changes some options of an attached disk, and keeps its volume. Fails like `requireDisk` and `withDiskOptions`. */
@@ -89,7 +90,7 @@ export class DiskPlaceService extends Service {
     })
   }
 
-  private planForAttached(
+  #planForAttached(
     {guest}: DeviceTarget,
     held: GuestDisk,
     spec: DiskSpec,
@@ -112,56 +113,42 @@ export class DiskPlaceService extends Service {
   }
 
   /** Chooses the slot and the storage, and checks that the source exists. */
-  private check(target: DeviceTarget, spec: DiskSpec, desired: RequestedDisk): ResultAsync<Placed, Failure> {
+  #check(target: DeviceTarget, spec: DiskSpec, desired: RequestedDisk): ResultAsync<Placed, Failure> {
     const {guest} = target
     const {node, type} = guest
     const content = type === 'qemu' ? 'images' : 'rootdir'
     const {source} = spec
     const requirements = {node, content, overcommit: desired.overcommit}
-    if (source.kind === 'volume') {
-      if (source.volume.startsWith('/')) return slotFor(target, spec, desired).asyncAndThen((placed) => okAsync(placed))
-      return this.storages
-        .volume(node, source.volume)
-        .andThen((volume) => checkAttachable(target, volume))
-        .andThen((volume) =>
-          slotFor(target, withMedia(spec, volume), desired, volume).map((placed) => ({
-            ...placed,
-            ...(volume.sizeBytes !== undefined && {sizeBytes: volume.sizeBytes}),
-          })),
-        )
-    }
 
-    const location = slotFor(target, spec, desired).asyncAndThen((placed) =>
-      this.storageFor(target, spec.storage ?? desired.storage).map((chosen) => ({...placed, ...chosen})),
-    )
-    return location.andThen((placed): ResultAsync<Placed, Failure> => {
-      const {storage} = placed
-      if (source.kind === 'new') {
-        return this.storages
-          .requireForEmptyDisk({...requirements, storage, bytes: source.sizeBytes})
-          .map(({state, warnings}) => ({
-            ...placed,
-            state,
-            sizeBytes: source.sizeBytes,
-            warnings: [...placed.warnings, ...warnings],
-          }))
+    return this.steps<Placed>(async function* () {
+      if (source.kind === 'volume') {
+        if (source.volume.startsWith('/')) return slotFor(target, spec, desired)
+
+        const found = yield* this.#storages.volume(node, source.volume)
+        const volume = yield* checkAttachable(target, found)
+        const slot = yield* slotFor(target, withMedia(spec, volume), desired, volume)
+        return ok({...slot, ...defined({sizeBytes: volume.sizeBytes})})
       }
 
-      return this.importable(source.from, desired.workingStorage)
-        .andThen(() => this.storages.volume(node, source.from))
-        .andThen((volume) => checkImportable(guestNoun(type), volume))
-        .andThen((volume) =>
-          this.storages.require({...requirements, storage, bytes: volume.sizeBytes ?? 0}).map((state) => ({
-            ...placed,
-            state,
-            ...(volume.sizeBytes !== undefined && {sizeBytes: volume.sizeBytes}),
-          })),
-        )
+      const slot = yield* slotFor(target, spec, desired)
+      const {storage, warnings} = yield* this.#storageFor(target, spec.storage ?? desired.storage)
+      const placed = {...slot, storage, warnings}
+      if (source.kind === 'new') {
+        const {sizeBytes} = source
+        const space = yield* this.#storages.requireForEmptyDisk({...requirements, storage, bytes: sizeBytes})
+        return ok({...placed, state: space.state, sizeBytes, warnings: [...warnings, ...space.warnings]})
+      }
+
+      yield* this.#importable(source.from, desired.workingStorage)
+      const volume = yield* this.#storages.volume(node, source.from)
+      const {sizeBytes} = yield* checkImportable(guestNoun(type), volume)
+      const state = yield* this.#storages.require({...requirements, storage, bytes: sizeBytes ?? 0})
+      return ok({...placed, state, ...defined({sizeBytes})})
     })
   }
 
   /** The requested storage, that of the guest's first disk, or the node's default. */
-  private storageFor(
+  #storageFor(
     target: DeviceTarget,
     requested: string | undefined,
   ): ResultAsync<{storage: string; warnings: string[]}, Failure> {
@@ -181,7 +168,7 @@ export class DiskPlaceService extends Service {
    * Refuses imports that the release does not support: `import-from` needs 7.2, storages for imported files 8.2, and a separate
    * working storage 8.4.
    */
-  private importable(from: string, workingStorage: string | undefined): ResultAsync<void, Failure> {
+  #importable(from: string, workingStorage: string | undefined): ResultAsync<void, Failure> {
     return this.releases
       .require('importing a volume as a disk', '7.2', 'On the node: qm importdisk')
       .andThen(() =>
@@ -194,7 +181,7 @@ export class DiskPlaceService extends Service {
       )
   }
 
-  private planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
+  #planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
     const {key, sizeBytes, spec, state, storage, warnings = []} = placed
     const {guest} = target
     const {type} = guest

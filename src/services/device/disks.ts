@@ -1,4 +1,4 @@
-import {okAsync, ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import {defaultDiskFormat} from '../../domain/device/disk-format.js'
 import {checkKind, newSize, NOT_MOVED, NOT_RESIZED, parseNewSize} from '../../domain/device/disk-rules.js'
 import {
@@ -41,8 +41,8 @@ interface DiskMove {
 /** Lists, enlarges and moves the disks of VMs and containers. */
 export class DiskService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  private readonly guards = this.pve.service(DiskGuards)
-  private readonly volumeUse = this.pve.service(VolumeUseService)
+  readonly #guards = this.pve.service(DiskGuards)
+  readonly #volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /**
@@ -77,41 +77,44 @@ export class DiskService extends Service {
     size: string,
     overcommit: boolean,
   ): ResultAsync<DevicePlan, Failure> {
-    return parseNewSize(size).asyncAndThen((desired) =>
-      this.changes.plan(type, nameOrId, (target) => {
+    const desired = parseNewSize(size)
+    if (desired.isErr()) return errAsync(desired.error)
+
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
         const {guest, settings} = target
         const what = `resize ${key}`
-        return checkUnlocked(target, what)
-          .andThen(() => requireDisk(guest, settings, key))
-          .andThen((disk) => checkKind(guest, disk, what, NOT_RESIZED))
-          .andThen((disk) => newSize(guest, disk, desired))
-          .asyncAndThen(({bytes, disk}): ResultAsync<PlannedChange, Failure> => {
-            const {sizeBytes: previousSizeBytes = 0, storage = ''} = disk
-            const planned = {action: 'resize', key, facts: {disk}} as const
-            if (bytes === disk.sizeBytes) return okAsync(planned)
-            if (disk.pending === 'add') return refusePending(guest, what)
-            const size = proxmoxSize(bytes)
-            return this.storages
-              .requireForEmptyDisk({
-                node: guest.node,
-                storage,
-                bytes: bytes - previousSizeBytes,
-                overcommit,
-                isFullVmDisk: guest.type === 'qemu' && !disk.volume.includes(':base-'),
-              })
-              .map(({warnings}) => ({
-                ...planned,
-                warnings,
-                facts: {disk: {...disk, sizeBytes: bytes}, previousSizeBytes},
-                commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
-                send: () => this.changes.devices.resize(guest, key, size, settings.digest),
-                finish: (resized) =>
-                  this.updatePendingSize(resized, key).map(({settings: now}) => ({
-                    previousSizeBytes,
-                    ...defined({disk: diskAt(type, now, key)}),
-                  })),
-              }))
-          })
+        yield* checkUnlocked(target, what)
+        const disk = yield* requireDisk(guest, settings, key)
+        yield* checkKind(guest, disk, what, NOT_RESIZED)
+
+        const {bytes} = yield* newSize(guest, disk, desired.value)
+        const {sizeBytes: previousSizeBytes = 0, storage = ''} = disk
+        const planned = {action: 'resize', key, facts: {disk}} as const
+        if (bytes === disk.sizeBytes) return ok(planned)
+        if (disk.pending === 'add') return refusePending(guest, what)
+
+        const {warnings} = yield* this.storages.requireForEmptyDisk({
+          node: guest.node,
+          storage,
+          bytes: bytes - previousSizeBytes,
+          overcommit,
+          isFullVmDisk: guest.type === 'qemu' && !disk.volume.includes(':base-'),
+        })
+
+        const size = proxmoxSize(bytes)
+        return ok({
+          ...planned,
+          warnings,
+          facts: {disk: {...disk, sizeBytes: bytes}, previousSizeBytes},
+          commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
+          send: () => this.changes.devices.resize(guest, key, size, settings.digest),
+          finish: (resized) =>
+            this.#updatePendingSize(resized, key).map(({settings: now}) => ({
+              previousSizeBytes,
+              ...defined({disk: diskAt(type, now, key)}),
+            })),
+        })
       }),
     )
   }
@@ -120,7 +123,7 @@ export class DiskService extends Service {
    * Copies a disk's size into its pending change, or the restart would bring the old size back into the configuration.
    * Never fails: the disk has grown, and an error would invite a second resize.
    */
-  private updatePendingSize(target: DeviceTarget, key: string): ResultAsync<DeviceTarget, never> {
+  #updatePendingSize(target: DeviceTarget, key: string): ResultAsync<DeviceTarget, never> {
     const {guest, settings} = target
     const disk = diskAt(guest.type, settings, key)
     if (disk?.sizeBytes === undefined || !hasStalePendingSize(disk)) return okAsync(target)
@@ -135,62 +138,56 @@ export class DiskService extends Service {
   /** Copies a disk to another storage, or converts its format. The old volume is kept as `unusedN`, unless `deleteSource` is set. */
   move(type: GuestType, nameOrId: string, key: string, move: DiskMove): ResultAsync<DevicePlan, Failure> {
     const {deleteSource, format, overcommit, storage} = move
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      const what = `move ${key}`
-      return checkUnlocked(target, what)
-        .andThen(() => requireDisk(guest, settings, key))
-        .andThen((disk) => checkKind(guest, disk, what, NOT_MOVED))
-        .asyncAndThen((disk): ResultAsync<PlannedChange, Failure> => {
-          const previous = {previousStorage: disk.storage ?? '', volume: disk.volume}
-          const planned = {
-            action: 'move',
-            key,
-            facts: {disk: {...disk, storage}, previousStorage: disk.storage ?? ''},
-            finish: movedFrom(key, previous),
-          } as const
-          if (disk.storage === storage && (format === undefined || format === disk.format)) {
-            return okAsync({...planned, facts: {disk}})
-          }
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        const what = `move ${key}`
+        yield* checkUnlocked(target, what)
+        const disk = yield* requireDisk(guest, settings, key)
+        yield* checkKind(guest, disk, what, NOT_MOVED)
 
-          // The pending value would attach the old volume again at the next start.
-          if (disk.pending === 'add' || disk.next?.volume === disk.volume) return refusePending(guest, what)
+        const previous = {previousStorage: disk.storage ?? '', volume: disk.volume}
+        const planned = {
+          action: 'move',
+          key,
+          facts: {disk: {...disk, storage}, previousStorage: disk.storage ?? ''},
+          finish: movedFrom(key, previous),
+        } as const
+        if (disk.storage === storage && (format === undefined || format === disk.format)) {
+          return ok({...planned, facts: {disk}})
+        }
 
-          return (type === 'lxc' ? this.guards.stopped(guest, what) : okAsync<void, Failure>(undefined))
-            .andThen(() => (deleteSource ? this.guards.notInSnapshots(guest, disk, what) : okAsync(undefined)))
-            .andThen(() =>
-              this.storages.require({
-                node: guest.node,
-                storage,
-                content: type === 'qemu' ? 'images' : 'rootdir',
-                bytes: disk.sizeBytes ?? 0,
-                overcommit,
-              }),
-            )
-            .andThen((state) =>
-              this.volumeUse
-                .requireExclusive(guest, deleteSource ? [disk] : [], what)
-                .map((warnings) => ({state, warnings})),
-            )
-            .map(({state, warnings}) => {
-              const requested =
-                format ?? (type === 'qemu' && disk.kind !== 'tpm' ? defaultDiskFormat(state.type) : undefined)
-              const options = {storage, deleteSource, ...defined({format: requested, digest: settings.digest})}
-              return {
-                ...planned,
-                warnings,
-                commands: [
-                  guestCommand(type, type === 'qemu' ? 'disk move' : 'move-volume', [guest.vmid, key, storage], {
-                    ...(deleteSource && {delete: 1}),
-                    format: requested,
-                  }),
-                ],
-                copy: {storage, bytes: disk.sizeBytes},
-                send: () => this.changes.devices.move(guest, key, options),
-              }
-            })
+        // The pending value would attach the old volume again at the next start.
+        if (disk.pending === 'add' || disk.next?.volume === disk.volume) return refusePending(guest, what)
+
+        if (type === 'lxc') yield* this.#guards.stopped(guest, what)
+        if (deleteSource) yield* this.#guards.notInSnapshots(guest, disk, what)
+
+        const state = yield* this.storages.require({
+          node: guest.node,
+          storage,
+          content: type === 'qemu' ? 'images' : 'rootdir',
+          bytes: disk.sizeBytes ?? 0,
+          overcommit,
         })
-    })
+        const warnings = yield* this.#volumeUse.requireExclusive(guest, deleteSource ? [disk] : [], what)
+
+        const requested = format ?? (type === 'qemu' && disk.kind !== 'tpm' ? defaultDiskFormat(state.type) : undefined)
+        const options = {storage, deleteSource, ...defined({format: requested, digest: settings.digest})}
+        return ok({
+          ...planned,
+          warnings,
+          commands: [
+            guestCommand(type, type === 'qemu' ? 'disk move' : 'move-volume', [guest.vmid, key, storage], {
+              ...(deleteSource && {delete: 1}),
+              format: requested,
+            }),
+          ],
+          copy: {storage, bytes: disk.sizeBytes},
+          send: () => this.changes.devices.move(guest, key, options),
+        })
+      }),
+    )
   }
 }
 

@@ -50,43 +50,48 @@ export class NicService extends Service {
   ): ResultAsync<DevicePlan, Failure> {
     if (slot !== undefined && !/^net(?:0|[1-9]\d?)$/.test(slot))
       return failAsync('usage', `invalid slot "${slot}"`, {hint: 'Use e.g. --slot net1'})
-    return parseNetSpec(text, type).asyncAndThen((spec) =>
-      this.changes.plan(type, nameOrId, (target): ResultAsync<PlannedChange, Failure> => {
+
+    const spec = parseNetSpec(text, type)
+    if (spec.isErr()) return errAsync(spec.error)
+
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
         const nic = nicsOf(type, target.settings).find(({key}) => key === slot)
-        if (nic?.pending === 'remove') return errAsync(pendingRemoval(target, nic.key))
-        if (nic !== undefined && keepExisting === true) return okAsync({action: 'add', key: nic.key, facts: {nic}})
+        if (nic?.pending === 'remove') return err(pendingRemoval(target, nic.key))
+        if (nic !== undefined && keepExisting) return ok({action: 'add', key: nic.key, facts: {nic}})
         if (nic !== undefined) {
-          return failAsync('already-exists', `${guestLabel(target.guest)} already has ${nic.key}`, {
+          return fail('already-exists', `${guestLabel(target.guest)} already has ${nic.key}`, {
             hint: 'Choose another slot, or add --if-not-exists',
           })
         }
 
-        return checkUnlocked(target, 'add a NIC')
-          .andThen(() => (slot === undefined ? freeNic(target.guest, target.settings) : ok(slot)))
-          .andThen((key) => completed(target, spec).map((net) => ({key, net})))
-          .asyncAndThen(({key, net}) => this.planSet(target, 'add', key, net))
+        yield* checkUnlocked(target, 'add a NIC')
+        const key = slot ?? (yield* freeNic(target.guest, target.settings))
+        const net = yield* completed(target, spec.value)
+        return this.#planSet(target, 'add', key, net)
       }),
     )
   }
 
   /** Changes some options of a NIC and keeps the rest, in particular its MAC address. */
   set(type: GuestType, nameOrId: string, key: string, changes: NicChanges): ResultAsync<DevicePlan, Failure> {
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      const value = settings.next[key] ?? ''
-      return checkUnlocked(target, `set ${key}`)
-        .andThen(() => requireNic(guest, settings, key))
-        .andThen((nic) => (nic.pending === 'remove' ? err(pendingRemoval(target, key)) : ok(nic)))
-        .andThen((nic) => checkChanges(type, netOptions(type, value), changes).map((net) => ({nic, net})))
-        .asyncAndThen(({net, nic}): ResultAsync<PlannedChange, Failure> => {
-          if (sameOptions(net, netOptions(type, value))) {
-            const restartNeeded = nic.pending === undefined ? undefined : (true as const)
-            return okAsync({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
-          }
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        yield* checkUnlocked(target, `set ${key}`)
+        const nic = yield* requireNic(guest, settings, key)
+        if (nic.pending === 'remove') return err(pendingRemoval(target, key))
 
-          return this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
-        })
-    })
+        const value = settings.next[key] ?? ''
+        const net = yield* checkChanges(type, netOptions(type, value), changes)
+        if (sameOptions(net, netOptions(type, value))) {
+          const restartNeeded = nic.pending === undefined ? undefined : (true as const)
+          return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
+        }
+
+        return this.#planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+      }),
+    )
   }
 
   remove(type: GuestType, nameOrId: string, key: string): ResultAsync<DevicePlan, Failure> {
@@ -104,7 +109,7 @@ export class NicService extends Service {
     )
   }
 
-  private planSet(
+  #planSet(
     {guest: {node, type}}: DeviceTarget,
     action: 'add' | 'set',
     key: string,

@@ -32,62 +32,63 @@ import {NAMED} from '../../domain/cluster/stalled.js'
 /** Detaches disks, deletes them, and reassigns them to other guests. */
 export class DiskReleaseService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  private readonly guards = this.pve.service(DiskGuards)
-  private readonly volumeUse = this.pve.service(VolumeUseService)
+  readonly #guards = this.pve.service(DiskGuards)
+  readonly #volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /** Detaches a disk. Its volume is kept as `unusedN`. */
   detach(type: GuestType, nameOrId: string, key: string): ResultAsync<DevicePlan, Failure> {
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      const what = `detach ${key}`
-      return requireDisk(guest, settings, key).andThen((disk): Result<PlannedChange, Failure> => {
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        const what = `detach ${key}`
+        const disk = yield* requireDisk(guest, settings, key)
+
         const facts: DeviceFacts = {disk, volume: disk.volume}
         const planned = {action: 'detach', key, facts} as const
         if (disk.unused) return ok({...planned, facts: {...facts, keptAs: key}})
         if (disk.pending === 'remove') return ok({...planned, facts: {...facts, restartNeeded: true}})
-        return checkUnlocked(target, what, {protection: true})
-          .andThen(() => checkKind(guest, disk, what, NOT_DETACHED))
-          .map(() => ({
-            ...planned,
-            warnings: bootWarning(target, key),
-            set: {delete: key},
-            finish: detachResult(disk),
-          }))
-      })
-    })
+
+        yield* checkUnlocked(target, what, {protection: true})
+        yield* checkKind(guest, disk, what, NOT_DETACHED)
+        return ok({...planned, warnings: bootWarning(target, key), set: {delete: key}, finish: detachResult(disk)})
+      }),
+    )
   }
 
   /** Deletes a disk with all its data. */
   remove(type: GuestType, nameOrId: string, key: string): ResultAsync<DevicePlan, Failure> {
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      const what = `remove ${key}`
-      return checkUnlocked(target, what, {protection: true})
-        .andThen(() => requireDisk(guest, settings, key))
-        .andThen((disk) => checkKind(guest, disk, what, NOT_DETACHED))
-        .asyncAndThen((disk) => {
-          // Deleting a container's mount point needs two requests: the first detaches it, which is only possible while the
-          // container is stopped.
-          const twice = type === 'lxc' && !disk.unused && disk.kind !== 'bind'
-          const values = {delete: key, ...(type === 'qemu' && {force: true})}
-          // Proxmox VE only detaches a volume that belongs to another guest.
-          const deleted = ownerOf(disk.volume) === guest.vmid ? [disk] : []
-          return (twice ? this.guards.stopped(guest, what) : okAsync<void, Failure>(undefined))
-            .andThen(() => this.guards.notInSnapshots(guest, disk, what))
-            .andThen(() => this.volumeUse.requireExclusive(guest, deleted, what))
-            .map((warnings): PlannedChange => ({
-              action: 'remove',
-              key,
-              facts: {disk, volume: disk.volume},
-              warnings: [...bootWarning(target, key), ...warnings],
-              set: values,
-              commands: twice ? [setCommand(guest, {delete: 'unusedN'})] : [],
-              finish: (now: DeviceTarget) =>
-                (twice ? this.removeUnused(now, disk) : okAsync(now)).andThen((after) => this.removed(after, disk)),
-            }))
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        const what = `remove ${key}`
+        yield* checkUnlocked(target, what, {protection: true})
+        const disk = yield* requireDisk(guest, settings, key)
+        yield* checkKind(guest, disk, what, NOT_DETACHED)
+
+        // Deleting a container's mount point needs two requests: the first detaches it, which is only possible while the
+        // container is stopped.
+        const twice = type === 'lxc' && !disk.unused && disk.kind !== 'bind'
+        if (twice) yield* this.#guards.stopped(guest, what)
+
+        yield* this.#guards.notInSnapshots(guest, disk, what)
+        // Proxmox VE only detaches a volume that belongs to another guest.
+        const deleted = ownerOf(disk.volume) === guest.vmid ? [disk] : []
+        const warnings = yield* this.#volumeUse.requireExclusive(guest, deleted, what)
+
+        const values = {delete: key, ...(type === 'qemu' && {force: true})}
+        return ok({
+          action: 'remove',
+          key,
+          facts: {disk, volume: disk.volume},
+          warnings: [...bootWarning(target, key), ...warnings],
+          set: values,
+          commands: twice ? [setCommand(guest, {delete: 'unusedN'})] : [],
+          finish: (now: DeviceTarget) =>
+            (twice ? this.#removeUnused(now, disk) : okAsync(now)).andThen((after) => this.#removed(after, disk)),
         })
-    })
+      }),
+    )
   }
 
   /** Reassigns a disk to another guest of the same type on the same node. Its data is not moved. */
@@ -98,55 +99,53 @@ export class DiskReleaseService extends Service {
     other: string,
     slot: string | undefined,
   ): ResultAsync<DevicePlan, Failure> {
-    return this.changes.plan(type, nameOrId, (target) => {
-      const {guest, settings} = target
-      const what = `reassign ${key}`
-      return checkUnlocked(target, what, {protection: true})
-        .andThen(() => requireDisk(guest, settings, key))
-        .andThen((disk) => checkKind(guest, disk, what, NOT_REASSIGNED))
-        .asyncAndThen((disk) =>
-          this.changes.open(type, other).andThen((receiver) =>
-            checkPair(target, receiver, what)
-              .andThen(() => slotForReassignedDisk(receiver.guest, receiver.settings, disk, slot))
-              .asyncAndThen((place) =>
-                (disk.unused ? okAsync<void, Failure>(undefined) : this.guards.stopped(guest, what))
-                  .andThen(() => this.guards.notInSnapshots(guest, disk, what))
-                  .andThen(() => this.volumeUse.requireExclusive(guest, [disk], what))
-                  .map((warnings) => ({place, warnings})),
-              )
-              .map(({place, warnings}): PlannedChange => {
-                const {name, vmid} = receiver.guest
-                const to = {vmid, ...defined({name}), key: place}
-                return {
-                  action: 'reassign',
-                  key,
-                  facts: {disk, volume: disk.volume, to},
-                  warnings,
-                  commands: [
-                    guestCommand(type, type === 'qemu' ? 'disk reassign' : 'move-volume', [guest.vmid, key], {
-                      'target-vmid': vmid,
-                      [type === 'qemu' ? 'target-disk' : 'target-volume']: place,
-                    }),
-                  ],
-                  send: () =>
-                    this.changes.devices.reassign(guest, key, {
-                      vmid,
-                      key: place,
-                      ...defined({digest: settings.digest, targetDigest: receiver.settings.digest}),
-                    }),
-                  finish: () =>
-                    this.changes.read(receiver.guest).map((now): DeviceFacts => {
-                      const moved = diskAt(type, now.settings, place)
-                      return {volume: disk.volume, to: {...to, ...(moved !== undefined && {volume: moved.volume})}}
-                    }),
-                }
-              }),
-          ),
-        )
-    })
+    return this.changes.plan(type, nameOrId, (target) =>
+      this.steps<PlannedChange>(async function* () {
+        const {guest, settings} = target
+        const what = `reassign ${key}`
+        yield* checkUnlocked(target, what, {protection: true})
+        const disk = yield* requireDisk(guest, settings, key)
+        yield* checkKind(guest, disk, what, NOT_REASSIGNED)
+
+        const receiver = yield* this.changes.open(type, other)
+        yield* checkPair(target, receiver, what)
+        const place = yield* slotForReassignedDisk(receiver.guest, receiver.settings, disk, slot)
+
+        if (!disk.unused) yield* this.#guards.stopped(guest, what)
+
+        yield* this.#guards.notInSnapshots(guest, disk, what)
+        const warnings = yield* this.#volumeUse.requireExclusive(guest, [disk], what)
+
+        const {name, vmid} = receiver.guest
+        const to = {vmid, ...defined({name}), key: place}
+        return ok({
+          action: 'reassign',
+          key,
+          facts: {disk, volume: disk.volume, to},
+          warnings,
+          commands: [
+            guestCommand(type, type === 'qemu' ? 'disk reassign' : 'move-volume', [guest.vmid, key], {
+              'target-vmid': vmid,
+              [type === 'qemu' ? 'target-disk' : 'target-volume']: place,
+            }),
+          ],
+          send: () =>
+            this.changes.devices.reassign(guest, key, {
+              vmid,
+              key: place,
+              ...defined({digest: settings.digest, targetDigest: receiver.settings.digest}),
+            }),
+          finish: () =>
+            this.changes.read(receiver.guest).map((now): DeviceFacts => {
+              const moved = diskAt(type, now.settings, place)
+              return {volume: disk.volume, to: {...to, ...(moved !== undefined && {volume: moved.volume})}}
+            }),
+        })
+      }),
+    )
   }
 
-  private removeUnused({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceTarget, Failure> {
+  #removeUnused({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceTarget, Failure> {
     const kept = diskWithVolume('lxc', settings, disk.volume)
     if (kept === undefined || !kept.unused) return okAsync({guest, settings})
     const what = `remove ${kept.key}, which was ${disk.key}, of ${guestLabel(guest)}`
@@ -154,7 +153,7 @@ export class DiskReleaseService extends Service {
   }
 
   /** The result of a removal: pending, kept because a snapshot or another guest needs the volume, or deleted. */
-  private removed({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceFacts, Failure> {
+  #removed({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceFacts, Failure> {
     const {key, storage, volume} = disk
     const left = diskAt(guest.type, settings, key)
     if (left !== undefined) return okAsync({disk: left, volume, restartNeeded: true})

@@ -1,4 +1,4 @@
-import {errAsync, ResultAsync} from 'neverthrow'
+import {err, ok, ResultAsync} from 'neverthrow'
 
 import {NOTIFICATION_MATCHER, NOTIFICATION_TARGET} from '../../domain/entry/cluster.js'
 import type {EntryKind, Parameters} from '../../domain/entry/kind.js'
@@ -26,8 +26,8 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
 /** Manages the notifications that Proxmox VE itself sends. */
 export class NotificationService extends Service {
-  private readonly entries = this.pve.service(EntryService)
-  private readonly places = this.pve.service(PlaceService)
+  readonly #entries = this.pve.service(EntryService)
+  readonly #places = this.pve.service(PlaceService)
 
   /** Sends a test message to a target. */
   test(name: string): ResultAsync<void, Failure> {
@@ -50,34 +50,37 @@ export class NotificationService extends Service {
       header: [`name=Title,value=${base64('{{ title }}')}`],
       body: base64('{{ message }}'),
     }
-    return this.places.of(NOTIFICATION_TARGET, {}).andThen((place) => {
+
+    return this.steps(async function* () {
+      const place = yield* this.#places.of(NOTIFICATION_TARGET, {})
       const create = (kind: EntryKind, id: string, parameters: Parameters) =>
-        new ResultAsync(this.entries.planCreate(kind, place, id, {parameters}))
-      return ResultAsync.combine([
+        new ResultAsync(this.#entries.planCreate(kind, place, id, {parameters}))
+      const [targetPlan, matcherPlan] = yield* ResultAsync.combine([
         create(NOTIFICATION_TARGET, target, webhook),
         create(NOTIFICATION_MATCHER, `${target}-${event}`, {target: [target], ...EVENTS[event]}),
-      ]).map(([first, second]) =>
-        makePlan<Subscription, Subscription>({
-          preview: subscription,
-          apply: (options) =>
-            first!
-              .apply(options)
-              .andThen(() => second!.apply(options).orElse((failed) => this.undo(target, failed)))
-              .map(() => subscription),
-        }),
-      )
+      ])
+
+      const plan = makePlan<Subscription, Subscription>({
+        preview: subscription,
+        apply: (options) =>
+          targetPlan
+            .apply(options)
+            .andThen(() => matcherPlan.apply(options).orElse((failed) => this.#undo(target, failed)))
+            .map(() => subscription),
+      })
+      return ok(plan)
     })
   }
 
   /**
    * Removes the target if its matcher could not be created. The target would receive nothing, and would block a retry.
    */
-  private undo(target: string, cause: Failure): ResultAsync<never, Failure> {
-    return this.places
-      .of(NOTIFICATION_TARGET, {})
-      .andThen((place) => this.entries.planDelete(NOTIFICATION_TARGET, place, target))
-      .andThen((plan) => plan.apply({deadline: Number.POSITIVE_INFINITY}))
-      .andThen((): ResultAsync<never, Failure> => errAsync(cause))
-      .mapErr(() => cause)
+  #undo(target: string, cause: Failure): ResultAsync<never, Failure> {
+    return this.steps<never>(async function* () {
+      const place = yield* this.#places.of(NOTIFICATION_TARGET, {})
+      const plan = yield* this.#entries.planDelete(NOTIFICATION_TARGET, place, target)
+      yield* plan.apply({deadline: Number.POSITIVE_INFINITY})
+      return err(cause)
+    }).mapErr(() => cause)
   }
 }

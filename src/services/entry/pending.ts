@@ -32,7 +32,7 @@ const UNRESPONSIVE_MS = 60_000
 export class PendingService extends Service {
   private readonly pending = this.pve.repository(PendingRepository)
   private readonly nodes = this.pve.repository(NodeRepository)
-  private readonly tasks = this.pve.service(TaskService)
+  readonly #tasks = this.pve.service(TaskService)
 
   /**
    * The changes that will be applied.
@@ -55,25 +55,23 @@ export class PendingService extends Service {
   apply(pending: Pending, node: string, waitOptions: WaitOptions): ResultAsync<{task: TaskReport}, Failure> {
     const what = pending === 'sdn' ? 'applying the SDN' : `applying the network of ${node}`
     let heard = awakeTime(this.clock)
-    return this.pending.apply(pending, node).andThen((upid) =>
-      this.tasks
-        .wait(upid, what, waitOptions, {
-          onPoll: async (silent) => {
-            if (!silent) heard = awakeTime(this.clock)
-            return awakeTime(this.clock) - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
-          },
-        })
-        .andThen((task) =>
-          task.outcome === 'failed'
-            ? this.tasks.waitOk(upid, what, waitOptions).mapErr((cause) => withReloadHint(cause, node))
-            : okAsync(task),
-        )
-        .andThen((task) =>
-          (pending === 'sdn' ? checkSdnReloads(this.pve, upid, waitOptions) : this.answers(node, upid, waitOptions))
-            .mapErr((cause) => (cause.kind === 'task-failed' ? withReloadHint(cause, node) : cause))
-            .map(() => ({task})),
-        ),
-    )
+    return this.steps(async function* () {
+      const upid = yield* this.pending.apply(pending, node)
+      let task = yield* this.#tasks.wait(upid, what, waitOptions, {
+        onPoll: async (silent) => {
+          if (!silent) heard = awakeTime(this.clock)
+          return awakeTime(this.clock) - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
+        },
+      })
+      if (task.outcome === 'failed') {
+        task = yield* this.#tasks.waitOk(upid, what, waitOptions).mapErr((cause) => withReloadHint(cause, node))
+      }
+
+      const reloaded =
+        pending === 'sdn' ? checkSdnReloads(this.pve, upid, waitOptions) : this.#answers(node, upid, waitOptions)
+      yield* reloaded.mapErr((cause) => (cause.kind === 'task-failed' ? withReloadHint(cause, node) : cause))
+      return ok({task})
+    })
   }
 
   private plan(
@@ -92,7 +90,7 @@ export class PendingService extends Service {
     })
   }
 
-  private answers(node: string, upid: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+  #answers(node: string, upid: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     let answer: Result<void, Failure> = ok(undefined)
     const poll = async (): Promise<Result<void, Failure> | undefined> => {
       answer = (await this.nodes.status(node)).map(() => undefined)

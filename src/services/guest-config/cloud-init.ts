@@ -8,14 +8,7 @@ import type {ConfigValues} from '../../domain/guest-config/config.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository, type CloudInitPart} from '../../repositories/guest/config.js'
-import {
-  ConfigService,
-  hasPendingChange,
-  pendingValues,
-  type ConfigPlan,
-  type ConfigReading,
-  type PendingValue,
-} from './config.js'
+import {ConfigService, hasPendingChange, pendingValues, type ConfigPlan, type PendingValue} from './config.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -67,13 +60,11 @@ export class CloudInitService extends Service {
 
   /** Plans a change of a VM's cloud-init settings. Fields of a value that the request does not name are kept. */
   plan(vm: Guest, spec: CloudInitSpec, password: Secret | undefined): ResultAsync<ConfigPlan, Failure> {
-    return this.configs
-      .read(vm)
-      .andThen((reading: ConfigReading) =>
-        cloudInitValues(spec, reading.values).asyncAndThen((set) =>
-          this.configs.planFor(reading, {set, ...(password !== undefined && {secrets: {cipassword: password}})}),
-        ),
-      )
+    return this.steps(async function* () {
+      const reading = yield* this.configs.read(vm)
+      const set = yield* cloudInitValues(spec, reading.values)
+      return this.configs.planFor(reading, {set, ...(password !== undefined && {secrets: {cipassword: password}})})
+    })
   }
 
   /** Plans to regenerate the drive from the configuration. A running VM sees it after its next start. */

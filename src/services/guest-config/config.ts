@@ -205,36 +205,40 @@ export class ConfigService extends Service {
     const hint = 'To keep the data, use "disk set" or "disk resize". To detach the old volume, add --replace'
     const kept = request.replace ? ok() : checkVolumesKept(guest.type, values, request.set, hint)
     if (kept.isErr()) return errAsync(kept.error)
-    const pending =
-      (request.revert ?? []).length === 0 ? okAsync<PendingValue[], Failure>([]) : this.pending(reading.guest)
-    return ResultAsync.combine([keepOtherVariables(this.pve, guest, values, request), pending])
-      .andThen(([merged, waiting]) =>
-        this.checkName(deltaOf(reading, merged, waiting), request.allowDuplicate ?? false),
-      )
-      .andThen((delta) => this.checkDeletedVolumes(delta))
-      .map((delta) => this.withObjections(delta, request))
-      .andThen((delta) => this.withRootChange(delta, request))
-      .map((delta): ConfigPlan => {
-        const {changes, root} = delta
-        const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
-        if (root !== undefined) warnings.push(rootNote(root))
-        return {
-          ...makePlan<ConfigPreview, ConfigChange>({
-            preview: {changes},
-            changes: changes.length > 0,
-            warnings,
-            apply: (options) =>
-              root === undefined
-                ? retryIfLocked(() => this.execute(delta, options), isGuestLockTimeout)
-                : this.executeWithRoot(delta, root, options),
-          }),
-          reading,
-        }
+
+    return this.steps(async function* () {
+      const pending =
+        (request.revert ?? []).length === 0 ? okAsync<PendingValue[], Failure>([]) : this.pending(reading.guest)
+      const [merged, waiting] = yield* ResultAsync.combine([
+        keepOtherVariables(this.pve, guest, values, request),
+        pending,
+      ])
+
+      let delta = deltaOf(reading, merged, waiting)
+      delta = yield* this.#checkName(delta, request.allowDuplicate ?? false)
+      delta = yield* this.#checkDeletedVolumes(delta)
+      delta = await this.#withObjections(delta, request)
+      delta = yield* this.#withRootChange(delta, request)
+
+      const {changes, root} = delta
+      const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
+      if (root !== undefined) warnings.push(rootNote(root))
+
+      const plan = makePlan<ConfigPreview, ConfigChange>({
+        preview: {changes},
+        changes: changes.length > 0,
+        warnings,
+        apply: (options) =>
+          root === undefined
+            ? retryIfLocked(() => this.#execute(delta, options), isGuestLockTimeout)
+            : this.#executeWithRoot(delta, root, options),
       })
+      return ok({...plan, reading})
+    })
   }
 
   /** Moves the options that the API would refuse from `update` to `root`. */
-  private withRootChange(delta: ConfigDelta, {ssh}: ConfigRequest): ResultAsync<ConfigDelta, Failure> {
+  #withRootChange(delta: ConfigDelta, {ssh}: ConfigRequest): ResultAsync<ConfigDelta, Failure> {
     const {pve} = this
     const {guest, values} = delta.reading
     const {delete: deleted, digest: _digest, ...options} = delta.update
@@ -251,19 +255,22 @@ export class ConfigService extends Service {
   }
 
   /** Root's options come first, because others may refer to them, as a boot order does. */
-  private executeWithRoot(
+  #executeWithRoot(
     delta: ConfigDelta,
     root: NonNullable<ConfigDelta['root']>,
     options: ApplyOptions,
   ): ResultAsync<ConfigChange, Failure> {
     const {changes, reading, update} = delta
     const {guest} = reading
-    return setAsRoot(this.pve, root.ssh, root, reading.digest).andThen(() => {
-      if (Object.keys(update).length === 0)
-        return new ResultAsync(this.report(guest, {...changeOf(guest, guest.status, true), changes}, changes))
+    return this.steps(async function* () {
+      yield* setAsRoot(this.pve, root.ssh, root, reading.digest)
+      if (Object.keys(update).length === 0) {
+        return this.report(guest, {...changeOf(guest, guest.status, true), changes}, changes)
+      }
+
       return this.read(guest)
         .map((now) => ({...delta, reading: now, update: {...update, ...defined({digest: now.digest})}}))
-        .andThen((rest) => retryIfLocked(() => this.execute(rest, options), isGuestLockTimeout))
+        .andThen((rest) => retryIfLocked(() => this.#execute(rest, options), isGuestLockTimeout))
         .mapErr((failed) => ({
           ...failed,
           message: `changed ${rootKeys(root).join(', ')}, but the other options failed: ${failed.message}`,
@@ -272,7 +279,7 @@ export class ConfigService extends Service {
   }
 
   /** Warns about values that a newer server may reject. An unknown key that the guest already has is evidently valid. */
-  private async withObjections(delta: ConfigDelta, {set}: ConfigRequest): Promise<ConfigDelta> {
+  async #withObjections(delta: ConfigDelta, {set}: ConfigRequest): Promise<ConfigDelta> {
     const {guest, values} = delta.reading
     const isChecked = (key: string) =>
       key in delta.update && (values[key] === undefined || configKind(guest.type, key) !== undefined)
@@ -284,7 +291,7 @@ export class ConfigService extends Service {
   }
 
   /** Removing `unusedN` deletes its volume, so no other guest may use it. */
-  private checkDeletedVolumes(delta: ConfigDelta): ResultAsync<ConfigDelta, Failure> {
+  #checkDeletedVolumes(delta: ConfigDelta): ResultAsync<ConfigDelta, Failure> {
     const {guest, values} = delta.reading
     const keys = delta.changes
       .filter(({after, key}) => after === undefined && key.startsWith('unused'))
@@ -298,7 +305,7 @@ export class ConfigService extends Service {
   }
 
   /** Refuses a new name that would not identify this guest alone. */
-  private checkName(delta: ConfigDelta, allowDuplicate: boolean): ResultAsync<ConfigDelta, Failure> {
+  #checkName(delta: ConfigDelta, allowDuplicate: boolean): ResultAsync<ConfigDelta, Failure> {
     const {type, vmid} = delta.reading.guest
     const after = delta.changes.find(({key}) => key === nameKey(type))?.after
     if (after === undefined) return okAsync(delta)
@@ -311,7 +318,7 @@ export class ConfigService extends Service {
     })
   }
 
-  private async execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
+  async #execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
     if (changes.length === 0) return ok({...changeOf(reading.guest, reading.guest.status, false), changes: []})
     const sent = await retryIfLost(() => this.send(plan))

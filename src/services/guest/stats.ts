@@ -1,5 +1,5 @@
 import {defined} from '../../domain/defined.js'
-import {okAsync, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
@@ -38,16 +38,15 @@ export class StatsService extends Service {
   }
 
   private readAt(guest: Guest, span: HistorySpan | undefined): ResultAsync<GuestStats, Failure> {
-    return this.guests.current(guest).andThen((now) => {
-      const lately: ResultAsync<UsagePoint[], Failure> =
-        now.status === 'stopped' ? okAsync([]) : this.guests.history(guest, 'hour')
-      return lately.andThen((hour) =>
-        this.historyOf(guest, span, hour, now).map((history) => statsOf(guest, now, ratesIn(hour), span, history)),
-      )
+    return this.steps(async function* () {
+      const now = yield* this.guests.current(guest)
+      const hour = now.status === 'stopped' ? [] : yield* this.guests.history(guest, 'hour')
+      const history = yield* this.#historyOf(guest, span, hour, now)
+      return ok(statsOf(guest, now, ratesIn(hour), span, history))
     })
   }
 
-  private historyOf(
+  #historyOf(
     guest: Guest,
     span: HistorySpan | undefined,
     hour: readonly UsagePoint[],

@@ -93,17 +93,17 @@ export class WaitService extends Service {
 
   /** Refuses conditions that the guest cannot meet, before it is started. */
   check(guest: GuestRef, request: WaitRequest): ResultAsync<void, Failure> {
-    return checkConditions(request.conditions, guest.type, request.any).asyncAndThen(() =>
-      new ResultAsync(this.limit.run(guest.node, () => this.guests.current(guest))).andThen((now) => {
-        const verdicts = request.conditions.map(
-          (condition) => checkConditionByStatus(condition, {...now, status: 'running'}) ?? pending(''),
-        )
-        const hopeless = whyImpossible(request, verdicts)
-        return hopeless === undefined
-          ? ok(undefined)
-          : fail('check-failed', `${guestLabel(guest)}: ${hopeless}; nothing was started`)
-      }),
-    )
+    return this.steps(async function* () {
+      yield* checkConditions(request.conditions, guest.type, request.any)
+      const now = yield* await this.limit.run(guest.node, () => this.guests.current(guest))
+
+      const verdicts = request.conditions.map(
+        (condition) => checkConditionByStatus(condition, {...now, status: 'running'}) ?? pending(''),
+      )
+      const hopeless = whyImpossible(request, verdicts)
+      if (hopeless !== undefined) return fail('check-failed', `${guestLabel(guest)}: ${hopeless}; nothing was started`)
+      return ok()
+    })
   }
 
   /** Extends a plan that starts a guest, so that it also waits for the conditions. */

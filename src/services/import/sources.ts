@@ -55,10 +55,12 @@ export class ImportSourceService extends Service {
    * @returns `refused` while the original runs, or if it cannot be imported; `not-supported` for an older release
    */
   read(source: ImportSource, node = source.nodes[0] ?? ''): ResultAsync<SourceVm, Failure> {
-    return this.releases
-      .require(`importing from ${source.kind.toUpperCase()}`, IMPORT_SINCE[source.kind])
-      .andThen(() => this.sources.metadata(node, source))
-      .andThen((metadata) => checkStopped(source, metadata).andThen(() => readSourceVm(source, metadata)))
+    return this.steps(async function* () {
+      yield* this.releases.require(`importing from ${source.kind.toUpperCase()}`, IMPORT_SINCE[source.kind])
+      const metadata = yield* this.sources.metadata(node, source)
+      yield* checkStopped(source, metadata)
+      return readSourceVm(source, metadata)
+    })
   }
 
   /** The bridges and virtual networks of the nodes that can read a source. Nodes that do not respond are skipped. */

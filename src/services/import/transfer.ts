@@ -56,19 +56,19 @@ export class OvaTransferService extends Service {
    * @returns `not-supported` for an older release; the failures of `importStorage`, `ImageService.find` and `FileUploadService.plan`
    */
   plan(ova: RemoteOva, target: TransferTarget): ResultAsync<TransferPlan, Failure> {
-    return requireContent(this.pve.service(ReleaseGate), 'import')
-      .andThen((): ResultAsync<HashedOva | ImageUrl, Failure> => (ova.kind === 'url' ? okAsync(ova) : hashed(ova)))
-      .andThen((named) =>
-        ResultAsync.combine([
-          this.cluster.resources(undefined, 'all'),
-          this.pve.service(ImportSourceService).list(target.node),
-        ] as const).andThen(
-          ([resources, {sources}]) => new ResultAsync(this.planAmong(named, target, sources, resources)),
-        ),
-      )
+    return this.steps(async function* () {
+      yield* requireContent(this.pve.service(ReleaseGate), 'import')
+      const named = ova.kind === 'url' ? ova : yield* hashed(ova)
+
+      const [resources, {sources}] = yield* ResultAsync.combine([
+        this.cluster.resources(undefined, 'all'),
+        this.pve.service(ImportSourceService).list(target.node),
+      ] as const)
+      return this.#planAmong(named, target, sources, resources)
+    })
   }
 
-  private async planAmong(
+  async #planAmong(
     ova: HashedOva | ImageUrl,
     target: TransferTarget,
     sources: readonly ImportSource[],

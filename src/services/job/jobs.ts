@@ -183,39 +183,41 @@ export class BackupJobService extends Service {
     resources: ClusterResources,
     otherJobs: readonly BackupJob[] = [],
   ): ResultAsync<JobPlan, Failure> {
-    return this.gate(request)
-      .andThen(() => optionsFrom(request, before, resources))
-      .andThen((settings) => this.runsOf(settings.schedule).map((nextRuns) => ({settings, nextRuns})))
-      .andThen(({settings, nextRuns}): Result<JobPlan, Failure> => {
-        // The server only accepts a notes template and protection together with a storage.
-        const {notesTemplate, protected: isProtected} = settings
-        const storage = notesTemplate === undefined && isProtected === undefined ? undefined : before?.storage
-        const parameters = jobParameters({...(storage !== undefined && {storage}), ...settings})
-        const options = before?.options ?? {}
-        const implied = before === undefined ? [] : impliedUnset(parameters).filter((key) => options[key] !== undefined)
-        const unset = [...new Set([...(request.unset ?? []).map((name) => UNSETTABLE[name]), ...implied])]
-        const both = unset.find((key) => parameters[key] !== undefined)
-        if (both !== undefined) return fail('usage', `cannot set and unset ${both} at once`)
-        const changes = jobDifferences(options, parameters, unset)
-        const job = jobAfterChange(before, settings, unset)
-        const incomplete = checkComplete(job)
-        if (incomplete.isErr()) return err(incomplete.error)
-        return jobWarnings(job, before, resources).map((problems) => {
-          const warnings = [...problems, ...duplicateWarnings(parameters, otherJobs)]
-          const preview = {id, parameters, unset, changes, nextRuns, warnings}
-          const plan = makePlan({
-            preview,
-            warnings,
-            changes: before === undefined || changes.length > 0,
-            apply: () => this.apply(preview, before === undefined),
-          })
-          const after = viewOf(changedJob({options}, preview), resources.guests)
-          return {...plan, before: before && viewOf(before, resources.guests), after}
-        })
+    return this.steps(async function* () {
+      yield* this.#gate(request)
+      const settings = yield* optionsFrom(request, before, resources)
+      const nextRuns = yield* this.#runsOf(settings.schedule)
+
+      // The server only accepts a notes template and protection together with a storage.
+      const {notesTemplate, protected: isProtected} = settings
+      const storage = notesTemplate === undefined && isProtected === undefined ? undefined : before?.storage
+      const parameters = jobParameters({...(storage !== undefined && {storage}), ...settings})
+
+      const options = before?.options ?? {}
+      const implied = before === undefined ? [] : impliedUnset(parameters).filter((key) => options[key] !== undefined)
+      const unset = [...new Set([...(request.unset ?? []).map((name) => UNSETTABLE[name]), ...implied])]
+      const both = unset.find((key) => parameters[key] !== undefined)
+      if (both !== undefined) return fail('usage', `cannot set and unset ${both} at once`)
+
+      const changes = jobDifferences(options, parameters, unset)
+      const job = jobAfterChange(before, settings, unset)
+      yield* checkComplete(job)
+      const problems = yield* jobWarnings(job, before, resources)
+
+      const warnings = [...problems, ...duplicateWarnings(parameters, otherJobs)]
+      const preview = {id, parameters, unset, changes, nextRuns, warnings}
+      const plan = makePlan({
+        preview,
+        warnings,
+        changes: before === undefined || changes.length > 0,
+        apply: () => this.apply(preview, before === undefined),
       })
+      const after = viewOf(changedJob({options}, preview), resources.guests)
+      return ok({...plan, before: before && viewOf(before, resources.guests), after})
+    })
   }
 
-  private gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
+  #gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
     const gates: ResultAsync<void, Failure>[] = []
     if (fleecing !== undefined) gates.push(this.releases.require('fleecing', '8.2', 'Omit --fleecing'))
     if (notificationMode !== undefined)
@@ -227,7 +229,7 @@ export class BackupJobService extends Service {
    * The next runs of a schedule. It is parsed locally for better error messages, then evaluated by the server, whose
    * clock triggers the job.
    */
-  private runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
+  #runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
     if (schedule === undefined) return okAsync([])
     const event = parseCalendarEvent(schedule)
     if (event.isErr()) return errAsync(badSchedule(schedule, event.error))

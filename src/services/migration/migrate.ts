@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {parseStorageMap, type StorageMap} from '../../domain/backup/restore-plan.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
@@ -95,35 +95,29 @@ export class MigrateService extends Service {
 
   /** The current state of the guest, with `refusal` if it cannot move. */
   private examine(guest: Guest, request: MoveRequest): ResultAsync<MoveCandidate, Failure> {
-    return this.cluster
-      .resources()
-      .andThen((resources) => {
-        const known = checkNode(request.target, guestLabel(guest), resources)
-        if (known.isErr()) return errAsync<FoundGuest, Failure>(withTargetHint(known.error))
-        const now = resources.guests.find(({type, vmid}) => vmid === guest.vmid && type === guest.type)
-        return now === undefined
-          ? errAsync<FoundGuest, Failure>(failure('not-found', `${guestLabel(guest)} no longer exists`))
-          : resources.nodes.some(({node, status}) => node === now.node && status === 'offline')
-            ? errAsync<FoundGuest, Failure>(cannotLeave(now))
-            : okAsync<FoundGuest, Failure>({now: {...now, ...defined({name: guest.name})}, resources})
-      })
-      .andThen(({now, resources}) =>
-        this.guests.status(now).andThen((status) => {
-          const running = status !== 'stopped'
-          if (now.node === request.target) return okAsync({guest: now, running, check: NOTHING})
-          return this.checkOf(now, running).andThen((check) => {
-            const refusal = this.refusalOf(now, {...check, running}, request)
-            if (refusal !== undefined) return okAsync({guest: now, running, check, refusal})
-            return this.haRefusal(now, resources, request)
-              .andThen((found) =>
-                found === undefined
-                  ? this.checkCopies(now, {...check, running}, resources, request)
-                  : okAsync({refusal: found}),
-              )
-              .map((found): MoveCandidate => ({guest: now, running, check, ...found}))
-          })
-        }),
-      )
+    return this.steps<MoveCandidate>(async function* () {
+      const resources = yield* this.cluster.resources()
+      yield* checkNode(request.target, guestLabel(guest), resources).mapErr(withTargetHint)
+
+      const listed = resources.guests.find(({type, vmid}) => vmid === guest.vmid && type === guest.type)
+      if (listed === undefined) return fail('not-found', `${guestLabel(guest)} no longer exists`)
+      if (resources.nodes.some(({node, status}) => node === listed.node && status === 'offline')) {
+        return err(cannotLeave(listed))
+      }
+
+      const now = {...listed, ...defined({name: guest.name})}
+      const status = yield* this.guests.status(now)
+      const running = status !== 'stopped'
+      if (now.node === request.target) return ok({guest: now, running, check: NOTHING})
+
+      const check = yield* this.#checkOf(now, running)
+      const refusal =
+        this.#refusalOf(now, {...check, running}, request) ?? (yield* this.#haRefusal(now, resources, request))
+      if (refusal !== undefined) return ok({guest: now, running, check, refusal})
+
+      const copies = yield* this.#checkCopies(now, {...check, running}, resources, request)
+      return ok({guest: now, running, check, ...copies})
+    })
   }
 
   /** Plans a migration, and carries it out immediately. */
@@ -262,7 +256,7 @@ export class MigrateService extends Service {
     })
   }
 
-  private checkOf(guest: Guest, running: boolean): ResultAsync<MigrationCheck, Failure> {
+  #checkOf(guest: Guest, running: boolean): ResultAsync<MigrationCheck, Failure> {
     if (guest.type === 'qemu') return this.migrations.check(guest)
     return this.releases
       .release()
@@ -277,7 +271,7 @@ export class MigrateService extends Service {
    * Lists the volumes to copy. Refuses what Proxmox VE only reports after the migration has started: volumes that cannot
    * be copied with their snapshots, directories of the node, full storages.
    */
-  private checkCopies(
+  #checkCopies(
     guest: Guest,
     {localDisks, running}: MigrationCheck,
     {guests, nodes, storages}: ClusterResources,
@@ -326,7 +320,7 @@ export class MigrateService extends Service {
   }
 
   /** The failure for an HA rule that would move the guest back later; undefined if there is none, or if the login may not see the rules. */
-  private haRefusal(
+  #haRefusal(
     guest: Guest,
     resources: ClusterResources,
     {target}: MoveRequest,
@@ -345,7 +339,7 @@ export class MigrateService extends Service {
       .orElse(() => okAsync(undefined))
   }
 
-  private refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
+  #refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
     if (guest.lock !== undefined) {
       return failure('locked', `${guestLabel(guest)} is locked (${guest.lock})`, {
         hint: prose`To see why: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid} --dry-run`}`,
@@ -359,11 +353,6 @@ export class MigrateService extends Service {
 }
 
 type Obstacle = NonNullable<ReturnType<typeof migrationObstacle>>
-
-interface FoundGuest {
-  readonly now: Guest
-  readonly resources: ClusterResources
-}
 
 function cannotMove(guest: Guest, target: string, {reason, remedy}: Obstacle): Failure {
   return failure('refused', `cannot move ${guestLabel(guest)} to ${target}: ${reason}`, {

@@ -1,4 +1,4 @@
-import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {nodeNotFound} from '../../domain/node/node.js'
@@ -15,7 +15,7 @@ interface DiskListing {
 }
 
 export class PhysicalDiskService extends Service {
-  private readonly disks = this.pve.repository(PhysicalDiskRepository)
+  readonly #disks = this.pve.repository(PhysicalDiskRepository)
 
   /**
    * Sorted by node and device.
@@ -25,27 +25,27 @@ export class PhysicalDiskService extends Service {
     names: readonly string[],
     {parallel, signal}: {readonly parallel: number; readonly signal?: AbortSignal},
   ): ResultAsync<DiskListing, Failure> {
-    return this.cluster.resources('node').andThen(({nodes}) => {
+    return this.steps(async function* () {
+      const {nodes} = yield* this.cluster.resources('node')
       const unknown = names.find((name) => !nodes.some(({node}) => node === name))
-      if (unknown !== undefined) return errAsync(nodeNotFound(unknown, nodes))
+      if (unknown !== undefined) return err(nodeNotFound(unknown, nodes))
+
       const targets = nodes
         .filter(({node}) => names.length === 0 || names.includes(node))
         .sort((a, b) => naturalOrder(a.node, b.node))
-      return ResultAsync.fromSafePromise(
-        fanOut(
-          targets,
-          ({node}) => node,
-          ({node, status}) => (status === 'offline' ? errAsync(offline(node)) : this.disks.list(node)),
-          {parallel, failFast: false, ...(signal && {signal})},
-        ),
-      ).andThen((done) => {
-        const failed = done.flatMap((result) => (result.ok ? [] : [result.error]))
-        if (failed.length === done.length && failed[0] !== undefined) return errAsync(failed[0])
-        const disks = done.flatMap((result) =>
-          result.ok ? [...result.value].sort((a, b) => naturalOrder(a.device, b.device)) : [],
-        )
-        return okAsync({disks, failed})
-      })
+      const done = await fanOut(
+        targets,
+        ({node}) => node,
+        ({node, status}) => (status === 'offline' ? errAsync(offline(node)) : this.#disks.list(node)),
+        {parallel, failFast: false, ...(signal && {signal})},
+      )
+      const failed = done.filter((result) => !result.ok).map(({error}) => error)
+      if (failed.length === done.length && failed[0] !== undefined) return err(failed[0])
+
+      const disks = done.flatMap((result) =>
+        result.ok ? [...result.value].sort((a, b) => naturalOrder(a.device, b.device)) : [],
+      )
+      return ok({disks, failed})
     })
   }
 }

@@ -60,12 +60,14 @@ export class ConsoleService extends Service {
    * @param serial serial port, if the VM has several
    */
   openGuest(guest: Guest, serial?: string): ResultAsync<WaitingConsole, Failure> {
-    return this.guests.status(guest).andThen((status) => {
-      if (status === 'stopped') return errAsync(notRunning(guest))
+    return this.steps(async function* () {
+      const status = yield* this.guests.status(guest)
+      if (status === 'stopped') return err(notRunning(guest))
       if (guest.type === 'lxc') return this.consoles.openGuest(guest)
-      return this.serialOf(guest, serial).andThen((port) =>
-        'refusal' in port ? errAsync(port.refusal) : this.consoles.openGuest(guest, port.name),
-      )
+
+      const port = yield* this.#serialOf(guest, serial)
+      if ('refusal' in port) return err(port.refusal)
+      return this.consoles.openGuest(guest, port.name)
     })
   }
 
@@ -219,7 +221,7 @@ export class ConsoleService extends Service {
       : failure('authentication', message, {...extras, ...seeLog(upid)})
   }
 
-  private serialOf(vm: Guest, requested: string | undefined): ResultAsync<Serial, Failure> {
+  #serialOf(vm: Guest, requested: string | undefined): ResultAsync<Serial, Failure> {
     return this.guests.config(vm, {current: true}).andThen((config) => {
       const found = serialPortIn(config, requested)
       if (found !== undefined) return okAsync<Serial, Failure>({name: found})

@@ -90,37 +90,39 @@ export class StorageChangeService extends Service {
     secrets: StorageSecrets,
     parallel: number,
   ): ResultAsync<Plan<AdditionPreview, StorageOutcome>, Failure> {
-    return checkNewStorage(request)
-      .asyncAndThen((checked) => this.supportsType(checked.type).map(() => checked))
-      .andThen((checked) => this.supported(checked.values).map(() => checked))
-      .andThen((checked) =>
-        ResultAsync.combine([this.definitions.list(), this.cluster.resources('node')] as const).andThen(
-          ([definitions, resources]) => {
-            const {storage, type, values} = checked
-            const existing = definitions.find((definition) => definition.storage === storage)
-            if (existing !== undefined && !matchesDefinition(existing, checked)) return err(alreadyExists(existing))
-            const changes = existing === undefined
-            return membersFrom(values['nodes'], resources)
-              .andThen((nodes) => baseProblem(values, definitions).map(() => nodes))
-              .map((nodes) =>
-                makePlan<AdditionPreview, StorageOutcome>({
-                  preview: {action: changes ? 'add' : 'none', storage, type, parameters: values, nodes},
-                  changes,
-                  commands: [
-                    {
-                      node: nodes[0] ?? '',
-                      command: pvesmCommand('add', [type, storage], {...values, ...secrets.native}),
-                    },
-                  ],
-                  apply: ({signal}) =>
-                    (changes ? this.add(checked, secrets) : okAsync(undefined))
-                      .andThen(() => this.storages.show(storage, {parallel, ...defined({signal})}))
-                      .map((report) => ({...report, changed: changes})),
-                }),
-              )
+    return this.steps(async function* () {
+      const checked = yield* checkNewStorage(request)
+      const {storage, type, values} = checked
+      yield* this.#supportsType(type)
+      yield* this.#supported(values)
+
+      const [definitions, resources] = yield* ResultAsync.combine([
+        this.definitions.list(),
+        this.cluster.resources('node'),
+      ] as const)
+      const existing = definitions.find((definition) => definition.storage === storage)
+      if (existing !== undefined && !matchesDefinition(existing, checked)) return err(alreadyExists(existing))
+
+      const nodes = yield* membersFrom(values['nodes'], resources)
+      yield* baseProblem(values, definitions)
+
+      const changes = existing === undefined
+      const plan = makePlan<AdditionPreview, StorageOutcome>({
+        preview: {action: changes ? 'add' : 'none', storage, type, parameters: values, nodes},
+        changes,
+        commands: [
+          {
+            node: nodes[0] ?? '',
+            command: pvesmCommand('add', [type, storage], {...values, ...secrets.native}),
           },
-        ),
-      )
+        ],
+        apply: ({signal}) =>
+          (changes ? this.#add(checked, secrets) : okAsync(undefined))
+            .andThen(() => this.storages.show(storage, {parallel, ...defined({signal})}))
+            .map((report) => ({...report, changed: changes})),
+      })
+      return ok(plan)
+    })
   }
 
   /**
@@ -209,42 +211,47 @@ export class StorageChangeService extends Service {
 
   /** The settings that differ from the configuration now. */
   private compare(name: string, {add, remove, values}: StorageSettings): ResultAsync<StorageChange, Failure> {
-    return ResultAsync.combine([
-      this.storages.find(name),
-      this.cluster.resources('node'),
-      this.releases.isDescribed(),
-    ] as const).andThen(([definition, resources, isDescribed]) =>
-      possibleChange(definition, {values: {...values, ...extendedLists(definition, add)}, remove}, isDescribed)
-        .andThen((checked) => membersFrom(checked['nodes'], resources).map(() => checked))
-        .asyncAndThen((checked) => this.supported(checked).map(() => checked))
-        .map((checked) => ({
-          definition,
-          values: Object.fromEntries(
-            Object.entries(checked).filter(([option, value]) => !matchesStorageValue(definition, option, value)),
-          ),
-          remove: remove.filter((option) => isSet(definition, option)),
-        })),
-    )
+    return this.steps(async function* () {
+      const [definition, resources, isDescribed] = yield* ResultAsync.combine([
+        this.storages.find(name),
+        this.cluster.resources('node'),
+        this.releases.isDescribed(),
+      ] as const)
+
+      const requested = {values: {...values, ...extendedLists(definition, add)}, remove}
+      const checked = yield* possibleChange(definition, requested, isDescribed)
+      yield* membersFrom(checked['nodes'], resources)
+      yield* this.#supported(checked)
+
+      return ok({
+        definition,
+        values: Object.fromEntries(
+          Object.entries(checked).filter(([option, value]) => !matchesStorageValue(definition, option, value)),
+        ),
+        remove: remove.filter((option) => isSet(definition, option)),
+      })
+    })
   }
 
-  private add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
-    return secrets.read().andThen((hidden) =>
-      retryIfLost(() => this.definitions.add(storage, type, {...values, ...hidden})).orElse((failed) =>
-        // If the response was lost or late, the configuration shows whether the storage was added.
-        this.storages
-          .find(storage)
-          .andThen((found) => (matchesDefinition(found, {type, values}) ? okAsync(undefined) : errAsync(failed)))
-          .mapErr(() => (type === 'esxi' ? explainEsxiLogin(failed) : failed)),
-      ),
-    )
+  #add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
+    return this.steps(async function* () {
+      const hidden = yield* secrets.read()
+      const added = await retryIfLost(() => this.definitions.add(storage, type, {...values, ...hidden}))
+      if (added.isOk()) return added
+
+      // If the response was lost or late, the configuration shows whether the storage was added.
+      const found = await this.storages.find(storage)
+      if (found.isOk() && matchesDefinition(found.value, {type, values})) return ok()
+      return err(type === 'esxi' ? explainEsxiLogin(added.error) : added.error)
+    })
   }
 
-  private supportsType(type: string): ResultAsync<void, Failure> {
+  #supportsType(type: string): ResultAsync<void, Failure> {
     const since = storageTypeOf(type)?.since
     return since === undefined ? okAsync(undefined) : this.releases.require(`a storage of type ${type}`, since)
   }
 
-  private supported(values: StorageValues): ResultAsync<void, Failure> {
+  #supported(values: StorageValues): ResultAsync<void, Failure> {
     const gates = Object.keys(values).flatMap((option) => releaseOf(option) ?? [])
     if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? '')))
       gates.push({what: 'content "import"', since: '8.3'})

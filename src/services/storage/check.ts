@@ -1,4 +1,4 @@
-import {err, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {storageOf} from '../../domain/device/disks.js'
@@ -41,14 +41,14 @@ export class StorageCheck extends Service {
     const {content, node, storage: name} = requirements
     const listed =
       content === undefined ? this.storages.listIncluding(node, name) : this.storages.list(node, [content], [name])
-    return listed.andThen((states) => {
+    return this.steps(async function* () {
+      const states = yield* listed
       const state = states.find(({enabled, storage}) => storage === name && enabled)
-      if (state === undefined) return this.missing(requirements, states)
+      if (state === undefined) return this.#missing(requirements, states)
+
       const {bytes = 0, isFullVmDisk = content === 'images'} = requirements
-      const shortage = this.reservationShortage(state, node, isFullVmDisk ? bytes : 0)
-      return ResultAsync.fromSafePromise(shortage).andThen((full) =>
-        full === undefined ? fits(state, requirements, states) : err(full),
-      )
+      const shortage = await this.reservationShortage(state, node, isFullVmDisk ? bytes : 0)
+      return shortage === undefined ? fits(state, requirements, states) : err(shortage)
     })
   }
 
@@ -88,17 +88,18 @@ export class StorageCheck extends Service {
       })
     }
 
-    return this.require({node, storage}).andThen(({content}) =>
-      this.storages.volumes(node, storage, {}, NAMED).andThen((volumes) => {
-        const found = volumes.find((entry) => entry.volume === volume)
-        if (found !== undefined) return ok(found)
-        if (!isUnlisted(content, volume)) return err(unknownVolume(node, volume, volumes))
-        return fail('refused', `cannot look up "${volume}": its content type is not enabled on storage "${storage}"`, {
-          hint: prose`See: ${homelab`proxmox storage show ${storage}`}`,
-          details: {reason: 'storage-content', storage, content},
-        })
-      }),
-    )
+    return this.steps(async function* () {
+      const {content} = yield* this.require({node, storage})
+      const volumes = yield* this.storages.volumes(node, storage, {}, NAMED)
+
+      const found = volumes.find((entry) => entry.volume === volume)
+      if (found !== undefined) return ok(found)
+      if (!isUnlisted(content, volume)) return err(unknownVolume(node, volume, volumes))
+      return fail('refused', `cannot look up "${volume}": its content type is not enabled on storage "${storage}"`, {
+        hint: prose`See: ${homelab`proxmox storage show ${storage}`}`,
+        details: {reason: 'storage-content', storage, content},
+      })
+    })
   }
 
   /** The volumes of a guest on a storage. */
@@ -106,7 +107,7 @@ export class StorageCheck extends Service {
     return this.storages.volumes(node, storage, {vmid}, access)
   }
 
-  private missing({content, node, storage}: SpaceNeed, states: readonly StorageState[]): ResultAsync<never, Failure> {
+  #missing({content, node, storage}: SpaceNeed, states: readonly StorageState[]): ResultAsync<never, Failure> {
     return this.cluster
       .resources('storage')
       .map(({storages}) => storages)

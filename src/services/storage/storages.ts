@@ -1,9 +1,9 @@
 import {compact} from '../../domain/compact.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {nodesOf, type StorageDefinition} from '../../domain/storage/definition.js'
@@ -148,25 +148,30 @@ export class StorageService extends Service {
     },
     Failure
   > {
-    return ResultAsync.combine([this.find(name), this.cluster.resources(undefined, [name])] as const).andThen(
-      ([definition, resources]) => {
-        const places = listableStorages([definition], resources, filter.node)
-        if (!definition.enabled)
-          return failAsync('refused', `storage "${name}" is disabled`, {
-            hint: prose`To enable it: ${homelab`proxmox storage enable ${name}`}`,
-            details: {storage: name},
-          })
-        if (places.length === 0) return errAsync(noNodeToList(definition, resources, filter.node))
-        return ResultAsync.fromSafePromise(this.volumesAt(places, filter, bounds, NAMED)).andThen((done) => {
-          const failed = done.flatMap((result) => (result.ok ? [] : [result.error]))
-          if (failed.length === done.length && failed[0] !== undefined) return errAsync(failed[0])
-          const volumes = done.flatMap((result, index) =>
-            result.ok ? volumeRows(places[index] as StoragePlace, result.value, resources.guests) : [],
-          )
-          return okAsync({volumes, failed, offline: offlineStorages([definition], resources, filter.node)})
+    return this.steps(async function* () {
+      const [definition, resources] = yield* ResultAsync.combine([
+        this.find(name),
+        this.cluster.resources(undefined, [name]),
+      ] as const)
+      if (!definition.enabled) {
+        return fail('refused', `storage "${name}" is disabled`, {
+          hint: prose`To enable it: ${homelab`proxmox storage enable ${name}`}`,
+          details: {storage: name},
         })
-      },
-    )
+      }
+
+      const places = listableStorages([definition], resources, filter.node)
+      if (places.length === 0) return err(noNodeToList(definition, resources, filter.node))
+
+      const done = await this.volumesAt(places, filter, bounds, NAMED)
+      const failed = done.filter((result) => !result.ok).map(({error}) => error)
+      if (failed.length === done.length && failed[0] !== undefined) return err(failed[0])
+
+      const volumes = done.flatMap((result, index) =>
+        result.ok ? volumeRows(places[index] as StoragePlace, result.value, resources.guests) : [],
+      )
+      return ok({volumes, failed, offline: offlineStorages([definition], resources, filter.node)})
+    })
   }
 
   volumesAt(

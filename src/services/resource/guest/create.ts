@@ -73,13 +73,12 @@ export function resumeFromSource(
   context: WriteContext,
 ): ResultAsync<unknown, Failure> {
   const existing = context.reader.pve.service(ExistingGuests)
-  return orderOf(change, passwordOf(change, context), context)
-    .andThen(({expected}) =>
-      readState(context.reader, guest).andThen(({config}) =>
-        existing.resume(guest, mark, {...expected, settings: undefined}, config),
-      ),
-    )
-    .andThen((plan) => plan.apply(context.wait))
+  return safeTry(async function* () {
+    const {expected} = yield* orderOf(change, passwordOf(change, context), context)
+    const {config} = yield* readState(context.reader, guest)
+    const plan = yield* existing.resume(guest, mark, {...expected, settings: undefined}, config)
+    return plan.apply(context.wait)
+  })
 }
 
 /** Returns fresh services, because those of the plan have cached the bridges and the VMIDs that they suggested. */

@@ -93,10 +93,13 @@ class InterfaceResource extends EntryResource {
 
   override assess(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
     const node = nodeOf(change.id)
-    return isMember(context.reader, node).andThen((exists) => {
+    const assessEntry = () => super.assess(change, context)
+    return safeTry(async function* () {
+      const exists = yield* isMember(context.reader, node)
       if (!exists) return missingNode(context.reader, node)
-      const general = change.action === 'finish' ? okAsync<Assessment, Failure>({}) : super.assess(change, context)
-      return general.andThen((assessment) => assessInterface(change, assessment, context))
+
+      const assessment = change.action === 'finish' ? {} : yield* assessEntry()
+      return assessInterface(change, assessment, context)
     })
   }
 

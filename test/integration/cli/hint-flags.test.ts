@@ -54,6 +54,7 @@ describe('flags in hints', () => {
     const autopilotCommandOf = (file: string) => (file.endsWith('/login.ts') ? 'autopilot init' : 'autopilot restore')
     const owners: (readonly [folder: string, command: (file: string) => string])[] = [
       ['src/commands', (file) => file.slice('src/commands/'.length, -3).replaceAll('/', ' ')],
+      ['src/autopilot/setup/init', () => 'autopilot init'],
       ...['esxi', 'libvirt', 'plugin', 'proxmox'].map(
         (platform) => [`src/autopilot/platforms/${platform}`, autopilotCommandOf] as const,
       ),

@@ -2,7 +2,7 @@ import {Flags, type Interfaces} from '@oclif/core'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 
 /** The flags for logging in to the ESXi hosts that are given with `--host`. */
-export const esxiFlags = {
+const esxiFlags = {
   'esxi-fingerprint': textsFlag(
     'Trust the ESXi host whose TLS certificate has this SHA-256 fingerprint. Can be repeated.',
     'FINGERPRINT',
@@ -69,12 +69,29 @@ export const answerFlags = {
 export type AnswerFlags = Partial<Interfaces.InferredFlags<typeof answerFlags>>
 
 /** The flags that control what `autopilot init` does after writing the config file, such as making the first backup. */
-export const startFlags = {
+const startFlags = {
   start: Flags.boolean({
     description: 'Make the first backup, start the autopilot as a systemd service, and print the dashboard link.',
   }),
   'first-backup': Flags.boolean({allowNo: true, description: 'Make the first backup. Default: on with --start.'}),
 }
+
+/** All flags of `autopilot init`. */
+export const initFlags = {
+  ...answerFlags,
+  host: textsFlag(
+    'Add the Compose projects, Docker containers and libvirt VMs found on this SSH host. Pass localhost to scan this machine, or esxi:[USER@]ADDRESS for the VMs of an ESXi host. Can be repeated.',
+    'HOST',
+  ),
+  ...esxiFlags,
+  ...startFlags,
+  'skip-test': Flags.boolean({description: 'Do not check the destinations, for example while a server is offline.'}),
+  replace: Flags.boolean({
+    description: 'Write a new autopilot config file for the current cluster, and keep a copy of the old file.',
+  }),
+  yes: Flags.boolean({char: 'y', description: 'Accept the defaults without prompting.', env: 'HOMELAB_YES'}),
+}
+export type InitFlags = Interfaces.InferredFlags<typeof initFlags>
 
 type SetupFlags = AnswerFlags & {host?: string[] | undefined}
 

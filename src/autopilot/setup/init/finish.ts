@@ -1,0 +1,63 @@
+import {EXIT_CODES} from '../../../domain/failure.js'
+import {joinProse, prose} from '../../../domain/text/advice.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {checkLinux} from '../../core/programs/system.js'
+import {AllGuests} from '../../platforms/proxmox/all-guests.js'
+import {phoneAccessText} from '../install/install.js'
+import type {InitContext} from './context.js'
+import type {InitFlags} from './flags.js'
+import {firstBackupArgs} from './jobs.js'
+import {nextSteps} from './next-steps.js'
+import {defaultFile} from './save.js'
+import {askStartPlan, kitLines, runStartPlan, type StartPlan} from './start.js'
+import type {Written} from './summary.js'
+
+/** Makes the first backup and starts the daemon if the user wants that, and prints the outcome with the next steps. */
+export async function finishSetup(
+  init: InitContext,
+  {result, summary}: Written,
+  flags: InitFlags,
+  {isNew}: {isNew: boolean},
+): Promise<object> {
+  const {command, file} = init
+  const settings = await command.unwrap(init.load({file}))
+  const autopilot = await withAllGuests(init, await init.openWith(settings, 'read'))
+  // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
+  // current folder.
+  const fileArgs = defaultFile(init) === file ? [] : ['--file', file]
+  const backupArgs = await firstBackupArgs(autopilot)
+  const setup = {command, autopilot, home: command.environment.home, backupArgs, fileArgs}
+
+  const daemon = flags.start ? 'install' : undefined
+  const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
+  const needsDeploy = checkLinux(command.runtime.platform).isErr()
+  const plan: StartPlan =
+    init.isAsked && !needsDeploy
+      ? await askStartPlan(setup, {daemon, firstBackup})
+      : {daemon, firstBackup: firstBackup === true, savesKit: false}
+  const proof = await runStartPlan(setup, plan)
+
+  const isRunning = autopilot.state.daemons.find() !== undefined || init.isDeployed()
+  const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy})
+  const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
+  const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(command.environment)] : []
+  const kit = isNew ? ['', ...(await kitLines(setup, plan.savesKit))] : []
+  const text = joinProse([...proof.failures, summary, ...proof.lines, ...phone, '', ...steps, ...kit], '\n')
+  if (plan.daemon === 'serve') {
+    command.note(prose`${text}\n`)
+    await init.handOver('autopilot:serve', fileArgs)
+  }
+
+  if (proof.failures.length > 0) command.endWith(EXIT_CODES.partial)
+  return command.present({...result, ...proof.fields}, {text, nameKey: 'file'})
+}
+
+/** Adds the services that `guests: all` stands for. Unlike `open`, it uses the file that `init` has written. */
+async function withAllGuests(init: InitContext, autopilot: Autopilot): Promise<Autopilot> {
+  const {command} = init
+  const {settings} = autopilot
+  if (settings.guests === undefined) return autopilot
+
+  const guests = command.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster(), true))
+  return init.openWith(await command.unwrap(init.load({file: settings.file, guests})), 'read')
+}

@@ -1,0 +1,98 @@
+import {namedLocalZone} from '../../../domain/time/zone.js'
+import {currentContext} from '../../cli/cluster-context.js'
+import {draftText, type DraftChoices} from '../../config/draft.js'
+import {existingText} from '../../config/load.js'
+import {localPath} from '../../core/programs/paths.js'
+import {checkLinux} from '../../core/programs/system.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {FoundService} from '../../platforms/host-kind.js'
+import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
+import {prepareDestination} from '../add/destination-check.js'
+import {mailPassword, testChannels} from './alerts.js'
+import {chooseBackend} from './backend.js'
+import {copiesOf, createTopic, mailChannels, rootPassword} from './choices.js'
+import {warnOfSimulator} from './cluster.js'
+import type {InitContext} from './context.js'
+import {draftSettings, requireDestinations} from './draft.js'
+import type {AnswerFlags, InitFlags} from './flags.js'
+import {draftGuests} from './guests.js'
+import {reportRisks} from './risks.js'
+import {createFile} from './save.js'
+import {findInFolders} from './services.js'
+import {setupSummary, writtenOf, type Written} from './summary.js'
+
+/** Drafts, checks and writes a new config file. Returns undefined if the user declines it. */
+export async function writeNewFile(
+  init: InitContext,
+  onHosts: readonly FoundService[],
+  flags: InitFlags,
+): Promise<Written | undefined> {
+  const {command, file} = init
+  const {environment} = command
+  const {except = [], folder: folders = [], updates} = flags
+  const root = flags.root === undefined ? undefined : localPath(flags.root, environment)
+  if (folders.length > 0 && root === undefined) {
+    command.fail('usage', '--folder needs a folder to store the backups in', {hint: 'Add e.g. --root /mnt/backups'})
+  }
+
+  const hosted = [...onHosts, ...(await findInFolders(init, folders))]
+  const context = await currentContext(environment, command.globals.context)
+  // Files and hosts can be backed up without Proxmox VE.
+  const hasCluster = context !== undefined || (!init.isAsked && flags.host === undefined && root === undefined)
+  const draft = hasCluster ? await draftGuests(command, await command.use(AutopilotInventory), flags) : undefined
+
+  const unsaved = passwordChoices(init, root, flags, {isSaved: false})
+  if (flags.encrypt && flags.backend === 'files') command.fail('usage', '--encrypt needs --backend restic')
+
+  const storesFiles = root !== undefined || hosted.length > 0 || /^[./~]/.test(flags['copy-to'] ?? '')
+  const wanted = flags.backend ?? (unsaved.password && 'restic')
+  const choice = {...flags, backend: wanted, root, storesFiles, isAsked: init.isAsked, uid: environment.uid}
+  // On another system, the config file is for the autopilot's container, which has restic.
+  const isForContainer = checkLinux(command.runtime.platform).isErr()
+  const backend = isForContainer ? (wanted ?? 'restic') : await chooseBackend(command, choice, init.programs())
+
+  const choices = {context: context?.name, hosted, root, backend, except, updates, timeZone: namedLocalZone()}
+  const planned = await command.unwrap(draftSettings(init, draft, {...choices, ...unsaved}))
+  const warnings = flags['skip-test'] ? [] : await requireDestinations(init, planned)
+
+  const mail = mailChannels(flags, await mailPassword(init, flags), environment)
+  const topic = command.unwrap(createTopic(flags, environment))
+  const channels = topic === undefined ? mail : [{type: 'ntfy', url_file: topic.file}, ...mail]
+  const complete = await command.unwrap(draftSettings(init, draft, {...choices, ...unsaved, channels}))
+  await warnOfSimulator(init, complete)
+  await testChannels(init, complete, topic)
+
+  await reportRisks(init, complete, draft, except)
+  for (const warning of warnings) await command.warning(warning)
+  if (init.isAsked) {
+    command.note(`\n${setupSummary(complete, draft, updates)}\n`)
+    if (!(await command.unwrap(command.prompt.confirm('Save this setup?', '--yes', true)))) return undefined
+  }
+
+  const text = draftText(draft, {...choices, ...passwordChoices(init, root, flags, {isSaved: true}), channels})
+  const settings = await command.unwrap(init.load({file, text}))
+  await createFile(init, text)
+  if (!flags['skip-test']) await prepareCopies(init, settings)
+
+  return writtenOf(file, draft, hosted.length, root)
+}
+
+/** Returns the choices that may need a repository password. New passwords are stored only with `isSaved`. */
+function passwordChoices(
+  {command, file}: InitContext,
+  root: string | undefined,
+  flags: AnswerFlags,
+  {isSaved}: {isSaved: boolean},
+): Pick<DraftChoices, 'copies' | 'password'> {
+  const passwords = {replaced: existingText(file), isSaved, environment: command.environment}
+  return {password: rootPassword(root, flags, passwords), copies: command.unwrap(copiesOf(flags, passwords))}
+}
+
+/** Marks the disks of the copy destinations, and creates their repositories. A failure only causes a warning. */
+async function prepareCopies(init: InitContext, settings: AutopilotSettings): Promise<void> {
+  const {command} = init
+  for (const copy of settings.copies) {
+    const prepared = await prepareDestination(await init.openWith(settings, 'create'), copy)
+    if (prepared.isErr()) await command.warning(`cannot store copies in ${copy.name} yet: ${prepared.error.message}`)
+  }
+}

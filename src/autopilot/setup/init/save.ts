@@ -1,0 +1,31 @@
+import {existingText, findAutopilotFile} from '../../config/load.js'
+import {replaceConfig} from '../../config/save.js'
+import {usesSimulator} from './cluster.js'
+import type {InitContext} from './context.js'
+
+/** Writes a new config file, and keeps a copy of the one that it replaces. */
+export async function createFile(init: InitContext, text: string): Promise<void> {
+  const {command, file} = init
+  const previous = defaultFile(init)
+  await saveFile(init, existingText(file), text)
+  if (previous !== undefined && previous !== defaultFile(init)) {
+    await command.warning(`commands now use ${file} instead of ${previous}`)
+  }
+
+  await usesSimulator(init, file)
+}
+
+/** Writes the config file. Ends the command if its content is no longer `expected`. */
+export async function saveFile(
+  {command, file}: InitContext,
+  expected: string | undefined,
+  text: string,
+): Promise<void> {
+  const backup = await command.unwrap(replaceConfig(file, {expected, text}, command.runtime.now(), command.environment))
+  if (backup !== undefined) command.note(`the previous version is in ${backup}`)
+}
+
+/** Returns the config file that commands use without `--file`. */
+export function defaultFile({command}: InitContext): string | undefined {
+  return findAutopilotFile(command.environment, {file: undefined, onUnapproved() {}}).unwrapOr(undefined)
+}

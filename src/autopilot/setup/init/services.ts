@@ -1,0 +1,106 @@
+import {ok} from 'neverthrow'
+import {databaseLines} from '../../cli/output/databases.js'
+import {simulatedHosts} from '../../cli/simulation.js'
+import {draftText, servicesOnHosts} from '../../config/draft.js'
+import {existingText} from '../../config/load.js'
+import {localPath} from '../../core/programs/paths.js'
+import type {Programs} from '../../core/programs/program.js'
+import {checkTar} from '../../core/programs/system.js'
+import {esxiLogin, type EsxiFlags} from '../../platforms/esxi/login.js'
+import type {FoundService, HostSetup} from '../../platforms/host-kind.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import {checkReadable} from '../add/folders.js'
+import {serviceName} from '../add/service-command.js'
+import {keepSecret} from './choices.js'
+import {usesSimulator} from './cluster.js'
+import type {InitContext} from './context.js'
+import {proposeDatabases} from './databases.js'
+import type {InitFlags} from './flags.js'
+
+/** Discovers the services that run on the hosts given with `--host`. */
+export async function findOnHosts(init: InitContext, flags: InitFlags): Promise<readonly FoundService[]> {
+  const {command, file} = init
+  const hosts = flags.host ?? []
+  const configFile = {file, uid: command.environment.uid}
+  const isSimulator = hosts.length > 0 && (await usesSimulator(init))
+  const simulated = isSimulator ? simulatedHosts(async () => ok(await command.pve())) : undefined
+  const programs = init.programs().withSimulation(() => simulated)
+
+  const setup = await hostSetup(init, hosts.length > 0 && !flags.replace, flags)
+  const found = await command.unwrap(servicesOnHosts(hosts, programs, configFile, setup))
+  for (const [host, services] of found) {
+    if (services.length === 0) command.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
+  }
+
+  return withDatabases(init, [...found.values()].flat(), programs)
+}
+
+/** Returns a service for each folder given with `--folder`. Exits with an error if a folder cannot be read. */
+export async function findInFolders(init: InitContext, typed: readonly string[]): Promise<readonly FoundService[]> {
+  const {command} = init
+  const folders = [...new Set(typed.map((folder) => localPath(folder, command.environment)))]
+  for (const folder of folders) {
+    const warnings = await command.unwrap(checkReadable(folder, undefined, init.programs()))
+    for (const warning of warnings) await command.warning(warning)
+  }
+
+  const found = folders.map((folder) => folderService(folder))
+  return withDatabases(init, found, init.programs())
+}
+
+/** Returns the service that backs up a folder on this machine, given by its absolute path. */
+export function folderService(folder: string): FoundService {
+  return {type: 'generic', name: serviceName(folder), settings: {backup_paths: [folder]}}
+}
+
+/**
+ * Prepares the ESXi logins for service discovery.
+ * @param usesFile true to reuse the logins in the config file, if it exists
+ */
+async function hostSetup(init: InitContext, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
+  const {command, file} = init
+  const {environment, prompt, runtime, signal} = command
+  const existing = usesFile && existingText(file) !== undefined ? await command.unwrap(init.load({file})) : undefined
+  const hosts = [...(existing?.esxiHosts ?? [])]
+  const note = (text: string): void => command.note(text)
+  const keep = (name: string, value: string): string => keepSecret(name, value, environment)
+  return {
+    clock: runtime,
+    signal,
+    esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal, keepSecret: keep}),
+    warn: (text) => command.warning(text),
+  }
+}
+
+/**
+ * Prints the databases found in each service. If a database cannot be dumped, adds the setting that pauses its
+ * service during backups. Exits with an error if a service's host lacks GNU tar.
+ */
+async function withDatabases(
+  init: InitContext,
+  hosted: readonly FoundService[],
+  programs: Programs,
+): Promise<FoundService[]> {
+  const {command, file} = init
+  if (hosted.length === 0) return []
+
+  const draft = await init.load({file, text: draftText(undefined, {hosted, root: '/'})})
+  const completed: FoundService[] = []
+  for (const [index, found] of hosted.entries()) {
+    const service = draft.unwrapOr(undefined)?.services[index]
+    const hasRemoteFiles = service?.host !== undefined && kindOf(service).layout !== undefined
+    if (hasRemoteFiles) command.unwrap(await checkTar(programs, service.host))
+
+    command.progress.start(`look for databases in ${found.name}`)
+    const proposal = service && (await proposeDatabases(service, programs))
+    command.progress.stop()
+    if (proposal?.isErr() === true) await command.warning(proposal.error.message)
+
+    const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+    if (found.note !== undefined) command.note(`${service?.name ?? found.name}: ${found.note}`)
+    for (const line of databaseLines(service?.name ?? found.name, plans)) command.note(line)
+    completed.push(isPaused ? {...found, consistency: 'pause'} : found)
+  }
+
+  return completed
+}

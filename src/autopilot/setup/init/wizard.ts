@@ -1,0 +1,94 @@
+import type {Typed} from '../../../cli/ask-missing.js'
+import type {Answers, Question} from '../../../cli/terminal/questions.js'
+import {byVmid} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import {currentContext} from '../../cli/cluster-context.js'
+import {existingText} from '../../config/load.js'
+import {localPath} from '../../core/programs/paths.js'
+import {StorageEstimates} from '../../destinations/estimate/storage.js'
+import {AutopilotInventory, draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import {refusalOf} from '../add/questions.js'
+import {copiesOf} from './choices.js'
+import type {InitContext} from './context.js'
+import {checkDestinations, draftSettings} from './draft.js'
+import {jobLines} from './jobs.js'
+import {initQuestions} from './questions.js'
+import {folderService} from './services.js'
+import type {ClusterFacts} from './space.js'
+
+const WITHOUT_CLUSTER = prose`no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: ${homelab`auth login`}`
+
+/** The questions of the setup wizard, and what it has read from the cluster to ask them. */
+export interface Wizard {
+  readonly questions: readonly Question[]
+  readonly clusterFacts: ClusterFacts | undefined
+}
+
+/** Prepares the setup wizard. Ends the command if there is no cluster, and this machine cannot back up files. */
+export async function prepareWizard(init: InitContext, typed: Typed): Promise<Wizard> {
+  const {command} = init
+  const context = await currentContext(command.environment, typed.flags['context'] as string | undefined)
+  const machine = await init.checkThisMachine()
+  if (context === undefined) {
+    command.unwrap(machine)
+    command.note(WITHOUT_CLUSTER)
+  }
+
+  const clusterFacts = context === undefined ? undefined : await readClusterFacts(init)
+  const all = initQuestions(clusterFacts, typed, command.environment, (answers) => refusal(init, clusterFacts, answers))
+  const questions = machine.isOk() ? all : all.filter(({key}) => key !== '?folder')
+  return {questions, clusterFacts}
+}
+
+/**
+ * Reads the cluster's guests and storages, and estimates how much space the backups would need with the setup
+ * wizard's default settings.
+ */
+async function readClusterFacts(init: InitContext): Promise<ClusterFacts> {
+  const {command} = init
+  const draft = await command.unwrap((await command.use(AutopilotInventory)).draft())
+  const {guests, storages} = await command.unwrap((await command.pve()).repository(Inventory).resources())
+  for (const line of jobLines(draft)) command.note(line)
+
+  command.progress.start('estimate the size of the backups')
+  const settings = await command.unwrap(draftSettings(init, draft, {}))
+  const own = new Set(draft.services.filter((service) => needsOwnBackup(service)).map(({name}) => name))
+  const services = settings.services.filter(({name}) => own.has(name))
+  const autopilot = await init.openWith(settings, 'read')
+  const {results} = await autopilot.part(StorageEstimates).all(services, {signal: command.signal})
+  command.progress.stop()
+
+  return {
+    guests: guests.filter(({template}) => !template).sort(byVmid),
+    storages: storages.filter(({available, content}) => available && content.includes('backup')),
+    best: draft.storage,
+    coverage: draft.coverage,
+    estimates: results.filter((result) => result.ok).map(({value}) => value),
+  }
+}
+
+/** Checks the destinations that the user has named so far. Returns why one of them cannot be used. */
+async function refusal(
+  init: InitContext,
+  clusterFacts: ClusterFacts | undefined,
+  answers: Answers,
+): Promise<string | undefined> {
+  const {command, file} = init
+  const {environment} = command
+  const [typedRoot] = answers['--root'] ?? []
+  const root = typedRoot && localPath(typedRoot, environment)
+  const passwords = {replaced: existingText(file), isSaved: false, environment}
+  const copies = copiesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
+
+  const machine = await init.checkThisMachine()
+  if (machine.isErr() && /^[./~]/.test(answers['--copy-to']?.[0] ?? '')) return refusalOf(machine)
+  if (copies.isErr() || answers['--skip-test'] !== undefined) return refusalOf(copies)
+
+  const hosted = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
+  const draft = clusterFacts && draftOf(clusterFacts, (answers['--storage'] ?? answers['--fallback-storage'])?.[0], [])
+  // The backend is chosen later. It changes only the warnings, which are shown after the last question.
+  const choices = {hosted, root, backend: 'files', copies: copies.value} as const
+  const settings = await draftSettings(init, draft, choices)
+  return refusalOf(settings.isOk() ? await checkDestinations(init, settings.value) : settings)
+}

@@ -1,3 +1,4 @@
+import {nodeEndpoint} from '../domain/shell/node-endpoint.js'
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
 import type {Clock} from '../domain/time/clock.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
@@ -135,8 +136,7 @@ export class EndpointList {
       if (row.type !== 'node' || typeof row.name !== 'string' || typeof row.ip !== 'string') continue
       // Behind a tunnel, the node addresses that the cluster reports are unreachable.
       if (isLoopback(through.host) && !isLoopback(row.ip)) continue
-      const host = row.ip.includes(':') ? `[${row.ip}]` : row.ip
-      const endpoint = normalizeEndpoint(`https://${host}:${isLoopback(through.host) ? through.port : 8006}`)
+      const endpoint = nodeEndpoint(row.ip, via)
       if (endpoint !== undefined) this.#nodes[row.name] = {...this.#nodes[row.name], endpoint}
     }
 

@@ -1,8 +1,8 @@
+import {randomUUID} from 'node:crypto'
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
-import {uuidFrom} from '../../domain/text/uuid.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
@@ -20,27 +20,16 @@ const REJECTED = nextStep(
   'This channel rejected the text of the alert. To read the full alert',
   homelab`autopilot notify --history`,
 )
-/** The fractional part of the golden ratio. Its multiples, modulo 1, spread evenly between 0 and 1. */
-const GOLDEN = 0.618_033_988_749_895
 
 /** Turns notifications into messages with dashboard links, and sends them through a notification channel. */
 export class Delivery {
   constructor(private readonly autopilot: Autopilot) {}
 
-  newId(): string {
-    const {state, timing} = this.autopilot
-    // Mix the latest notification's row number into the random ID. This keeps IDs unique even if the random number
-    // generator repeats itself.
-    const offset = state.messages.last() * GOLDEN
-    let digit = 0
-    return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
-  }
-
   /** Converts an alert to a one-time notification. No "resolved" message will follow it. */
   announcement(alert: Alert): Notification {
     const {body, event, name, nextStep: step, title} = alert
     return {
-      id: this.newId(),
+      id: randomUUID(),
       event,
       severity: ('severity' in alert ? alert.severity : undefined) ?? kindOfEvent(event).severity,
       service: name,
@@ -118,7 +107,7 @@ export class Delivery {
 
   private byMessageId(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
     const groups = byCause(due.filter(({message}) => message === undefined))
-    const digestId = groups.length > MAX_SEPARATE ? this.newId() : undefined
+    const digestId = groups.length > MAX_SEPARATE ? randomUUID() : undefined
     return groupBy(due, (notification) => {
       const first = groups.find((group) => group.includes(notification))?.[0] ?? notification
       return notification.message ?? digestId ?? first.id

@@ -1,3 +1,4 @@
+import {randomUUID} from 'node:crypto'
 import {isFailureEvent, kindOfEvent, type Topic} from '../core/settings/notification.js'
 import {monitored, serviceInName} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
@@ -259,7 +260,7 @@ export class Outbox {
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
         state.messages.rewrite(waiting, due, seen)
       if (!isSame && due !== undefined) {
-        id ??= this.delivery.newId()
+        id ??= randomUUID()
         state.messages.add({...due, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
       }
 

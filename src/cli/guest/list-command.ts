@@ -2,7 +2,8 @@ import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
 import type {CommonFlags} from '../command-parser.js'
 import {allContextsFlag, ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
-import {asList, asBytes, asPercent, asShortShare, asUptime} from '../output/human.js'
+import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
+import {memoryColumns} from '../output/memory-columns.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
 import type {GuestWithAddresses} from '../../services/guest/addresses.js'
@@ -60,14 +61,7 @@ export const guestColumns: readonly Column<Guest>[] = [
   {key: 'template', default: false},
   {key: 'cpus', header: 'CPUS', align: 'right', rank: 5},
   {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right', rank: 1},
-  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right', terminal: {default: false}},
-  {
-    key: 'memoryBytes',
-    header: 'MEMORY',
-    format: asBytes,
-    align: 'right',
-    terminal: {format: (total, {memoryUsedBytes}) => asShortShare(memoryUsedBytes, Number(total))},
-  },
+  ...memoryColumns,
   {key: 'diskBytes', header: 'DISK', format: asBytes, align: 'right', rank: 4},
   {key: 'diskUsedBytes', header: 'DISK USED', format: asBytes, align: 'right', default: false},
   {key: 'netInBytes', header: 'NET IN', format: asBytes, align: 'right', default: false},

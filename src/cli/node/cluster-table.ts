@@ -2,7 +2,8 @@ import type {ClusterHealth} from '../../services/cluster/health.js'
 import type {QuorumDevice} from '../../domain/cluster/votes.js'
 import type {ClusterOverview, NodeOverview} from '../../services/cluster/status.js'
 import type {Column} from '../output/columns.js'
-import {asBytes, asPercent, asShortShare, asUptime} from '../output/human.js'
+import {asPercent, asUptime} from '../output/human.js'
+import {memoryColumns} from '../output/memory-columns.js'
 import type {View} from '../output/format.js'
 
 const columns: readonly Column<NodeOverview>[] = [
@@ -11,14 +12,7 @@ const columns: readonly Column<NodeOverview>[] = [
   {key: 'version', rank: 2},
   {key: 'loadAverage', header: 'LOAD', format: (value) => (value as number[]).join(' '), rank: 3},
   {key: 'cpuUsage', header: 'CPU', format: asPercent, align: 'right'},
-  {key: 'memoryUsedBytes', header: 'MEMORY USED', format: asBytes, align: 'right', terminal: {default: false}},
-  {
-    key: 'memoryBytes',
-    header: 'MEMORY',
-    format: asBytes,
-    align: 'right',
-    terminal: {format: (total, {memoryUsedBytes}) => asShortShare(memoryUsedBytes, Number(total))},
-  },
+  ...memoryColumns,
   {key: 'uptimeSeconds', header: 'UPTIME', format: asUptime, align: 'right', rank: 1},
   {
     key: 'storages',

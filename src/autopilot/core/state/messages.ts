@@ -189,11 +189,6 @@ export class Messages {
     return defined({sent: last('is not null'), waiting: last('is null')})
   }
 
-  /** Returns the row ID of the newest notification. */
-  last(): number {
-    return Number(this.database.get('select max(rowid) as last from outbox')?.['last'] ?? 0)
-  }
-
   /** Cancels an outdated notification. Its record is kept if it may already have been delivered. */
   withdraw({channel, id, message}: StoredNotification): void {
     const sql =

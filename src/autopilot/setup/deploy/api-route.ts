@@ -1,11 +1,12 @@
 import {X509Certificate} from 'node:crypto'
-import {isIP, isIPv6} from 'node:net'
+import {isIP} from 'node:net'
 import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 
+import {nodeEndpoint} from '../../../domain/shell/node-endpoint.js'
 import {trustedCas} from '../../../cli/connect.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {normalizeEndpoint, normalizeFingerprint} from '../../../domain/text/fingerprint.js'
+import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -85,10 +86,7 @@ function candidatesOf(pve: Pve, {endpoints, trust}: ApiRoute): ResultAsync<Candi
     }))
     for (const {ip, node, online} of members) {
       if (ip === undefined || isIP(ip) === 0) continue
-      const host = isIPv6(ip) ? `[${ip}]` : ip
-      // Nodes report no port. Only the simulator's nodes, which are on loopback, have another than the default.
-      const port = ip.startsWith('127.') && known[0] !== undefined ? new URL(known[0].url).port : '8006'
-      const url = normalizeEndpoint(`${host}:${port}`)
+      const url = nodeEndpoint(ip, known[0]?.url)
       if (url === undefined || endpoints.includes(url)) continue
       // Without its certificate, a node is listed but never comes first.
       const pem = online ? await pve.repository(NodeInfoRepository).servedCertificate(node).unwrapOr('') : ''

@@ -77,7 +77,10 @@ function writeCopy(file: string, copy: string, digest: string): void {
     fs.rmSync(staging, {recursive: true, force: true})
   }
 
-  const copies = fs.readdirSync(parent).flatMap((name) => (name.startsWith('.') ? [] : path.join(parent, name)))
+  const copies = fs
+    .readdirSync(parent)
+    .filter((name) => !name.startsWith('.'))
+    .map((name) => path.join(parent, name))
   const newestFirst = copies.sort((a, b) => fs.statSync(b).ctimeMs - fs.statSync(a).ctimeMs)
   for (const old of newestFirst.slice(KEPT_COPIES)) fs.rmSync(old, {recursive: true, force: true})
 }

@@ -21,10 +21,12 @@ export class ParameterSet {
     private readonly schema: Schema,
     methods: readonly string[],
   ) {
-    const found = methods.flatMap((text) => {
-      const [method = '', path = ''] = text.split(' ')
-      return (schema.find(method, path) ?? schema.match(method, path)?.method)?.parameters ?? []
-    })
+    const found = methods
+      .map((text) => {
+        const [method = '', path = ''] = text.split(' ')
+        return (schema.find(method, path) ?? schema.match(method, path)?.method)?.parameters
+      })
+      .filter((parameters) => parameters !== undefined)
     this.#properties = dictionary(Object.assign({}, ...found.map(propertiesOf)) as Dictionary<PropertySchema>)
   }
 
@@ -87,11 +89,13 @@ export class ParameterSet {
       values.set(alias, value)
     }
 
-    const named = [...values].flatMap(([key, value]) => {
+    const named: string[] = []
+    for (const [key, value] of values) {
       const part = parts[key] ?? {}
       const canonical = this.#canonical(part, value)
-      return canonical === this.#canonical(part, defaultOf(part)) ? [] : `${key}=${canonical}`
-    })
+      if (canonical !== this.#canonical(part, defaultOf(part))) named.push(`${key}=${canonical}`)
+    }
+
     return named.sort().join(',')
   }
 }

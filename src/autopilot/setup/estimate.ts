@@ -42,10 +42,13 @@ export function estimateText(
   }: Pick<StorageEstimate, 'advice' | 'deduplication' | 'destinations' | 'total'>,
 ): Prose {
   if (services.length === 0) return 'there are no backups whose size can be estimated'
-  const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
+
+  const notes: string[] = []
+  for (const [basis, text] of Object.entries(CHANGES)) {
     const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
-    return names.length === 0 ? [] : `${text}: ${names.join(', ')}`
-  })
+    if (names.length > 0) notes.push(`${text}: ${names.join(', ')}`)
+  }
+
   const sum = {
     service: 'total',
     files: added(total.files, total.vzdump),

@@ -97,7 +97,7 @@ export async function validateOnline(
   }))
   const access = await testAccess(autopilot, batch)
   for (const warning of access.warnings) await command.warning(warning)
-  const denied = access.results.flatMap((result) => (result.ok ? [] : result))
+  const denied = access.results.filter((result) => !result.ok)
   const {limitations, ...hosts} = await findLimitations(autopilot)
   for (const warning of hosts.warnings) await command.warning(warning)
   // Skip unreachable hosts, which the backup check has already reported.
@@ -113,7 +113,7 @@ export async function validateOnline(
   if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE))
     await command.warning(prose`the config file names a storage that the cluster lacks. ${ADD_STORAGE}`)
 
-  const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
+  const failedScans = scans.filter((scan) => !scan.ok)
   const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]
   const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
   const lines = [

@@ -114,9 +114,12 @@ function filesText(files: readonly FileChange[], to: string, isPreview: boolean)
   const lines = listed.map(
     ({action, file}) => `${action.padEnd(7)} ${file}${action === 'kept' ? ' (not written by export)' : ''}`,
   )
-  const counts = ['created', 'updated', 'removed', 'kept', 'unchanged'].flatMap((word) => {
+
+  const counts: string[] = []
+  for (const word of ['created', 'updated', 'removed', 'kept', 'unchanged']) {
     const count = files.filter(({action}) => action === word).length
-    return count === 0 ? [] : `${count} ${word}`
-  })
+    if (count > 0) counts.push(`${count} ${word}`)
+  }
+
   return [...lines, `${isPreview ? 'dry run for' : 'files in'} ${to}: ${counts.join(', ') || 'none'}`].join('\n')
 }

@@ -33,17 +33,23 @@ export function crossChecks(value: unknown): Violation[] {
 function checkAudit(name: string, context: Fields): Violation[] {
   const {ignore} = asRecord(context.audit)
   if (!Array.isArray(ignore)) return []
-  return ignore.flatMap((text: unknown, index) => {
-    if (typeof text !== 'string') return []
+
+  const violations: Violation[] = []
+  for (const [index, text] of ignore.entries()) {
+    if (typeof text !== 'string') continue
+
     const rule = parseIgnoreRule(text)
-    if (rule.isOk()) return []
+    if (rule.isOk()) continue
+
     const hint = String(rule.error.hint ?? '')
-    return {
+    violations.push({
       path: ['contexts', name, 'audit', 'ignore', index],
       message: 'is not a valid CODE or CODE:GUEST',
       remedy: hint.charAt(0).toLowerCase() + hint.slice(1),
-    }
-  })
+    })
+  }
+
+  return violations
 }
 
 function checkImage(name: string, image: Fields): Violation[] {

@@ -1,4 +1,5 @@
 /** Question 1: will the guest be backed up? `not-backed-up` cannot answer it, because it counts disabled jobs. */
+import {compact} from '../compact.js'
 import {isByAutopilot} from '../backup/autopilot-mark.js'
 import type {Guest} from '../guest.js'
 import {guestsOfJob, type BackupJob} from '../job/job.js'
@@ -92,25 +93,26 @@ export function exclusionFaults({config, guest}: GuestFacts, facts: AuditFacts):
 /** Faults of jobs that concern no existing guest. */
 export function jobFaults({guests, jobs = [], seesAllGuests}: ClusterFacts): Fault[] {
   if (!seesAllGuests) return []
-  return jobs
-    .filter(({enabled}) => enabled)
-    .flatMap((job) => {
-      if (!guests.some((guest) => selects(job, guest))) {
-        const cause = job.pool === undefined ? '' : `, because pool ${job.pool} is empty or was deleted`
-        const remedy = {
-          advice: 'Add guests to the job, or disable it.',
-          fix: () => homelab`proxmox job set ${job.id} --disable`,
-        }
-        return warning('job-empty', `job ${job.id} backs up nothing${cause}`, remedy)
-      }
+  return compact(jobs.filter(({enabled}) => enabled).map((job) => selectionFault(job, guests)))
+}
 
-      const deleted = job.vmids?.filter((vmid) => !guests.some((guest) => guest.vmid === vmid)) ?? []
-      if (deleted.length === 0) return []
-      const reason = `every run of job ${job.id} reports an error, because no guest has VMID ${deleted.join(' or ')}`
-      return warning('job-lists-deleted-guest', reason, {
-        fix: () => homelab`proxmox job set ${job.id} --remove ${deleted.join(',')}`,
-      })
-    })
+function selectionFault(job: BackupJob, guests: readonly Guest[]): Fault | undefined {
+  if (!guests.some((guest) => selects(job, guest))) {
+    const cause = job.pool === undefined ? '' : `, because pool ${job.pool} is empty or was deleted`
+    const remedy = {
+      advice: 'Add guests to the job, or disable it.',
+      fix: () => homelab`proxmox job set ${job.id} --disable`,
+    }
+    return warning('job-empty', `job ${job.id} backs up nothing${cause}`, remedy)
+  }
+
+  const deleted = job.vmids?.filter((vmid) => !guests.some((guest) => guest.vmid === vmid)) ?? []
+  if (deleted.length === 0) return undefined
+
+  const reason = `every run of job ${job.id} reports an error, because no guest has VMID ${deleted.join(' or ')}`
+  return warning('job-lists-deleted-guest', reason, {
+    fix: () => homelab`proxmox job set ${job.id} --remove ${deleted.join(',')}`,
+  })
 }
 
 /** True if the job would include the guest on any node. */

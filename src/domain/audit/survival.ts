@@ -179,15 +179,17 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
   }
 
   // Retention ignores which job made a backup.
-  const conflicts = jobs.filter(prunes).flatMap((job) => {
+  for (const job of jobs.filter(prunes)) {
     const {id, keep = {}, storage} = job
     const keepsMore = (other: AuditedJob) =>
       !prunes(other) || KEEP_RULES.some((rule) => (other.keep?.[rule] ?? 0) > (keep[rule] ?? 0))
     const victim = jobs.find((other) => other.storage === storage && !other.protected && keepsMore(other))
-    if (victim === undefined) return []
+    if (victim === undefined) continue
+
+    // Jobs that prune each other's backups are one cause, so the first conflict is enough.
     const reason = `job ${id} also prunes the backups of job ${victim.id} on ${storage}, by its own rule ${formatRetention(keep)}`
-    return warning('retention-conflict', reason, {advice: 'Give both jobs the same retention, or separate storages.'})
-  })
-  // Jobs that prune each other's backups are one cause.
-  return conflicts.slice(0, 1)
+    return [warning('retention-conflict', reason, {advice: 'Give both jobs the same retention, or separate storages.'})]
+  }
+
+  return []
 }

@@ -14,8 +14,11 @@ export function syncFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const inUse = storagesInUse(subject, facts)
   const snapshots = subject.backups.filter(({storage}) => storageNamed(facts, storage)?.type === 'pbs')
   const byStorage = [...groupBy(snapshots, ({storage}) => storage)]
-  return byStorage.flatMap(([target, copies]) => {
-    if (inUse.includes(target)) return []
+
+  const faults: Fault[] = []
+  for (const [target, copies] of byStorage) {
+    if (inUse.includes(target)) continue
+
     const keys = new Set(copies.map(copyKey))
     const [source, originals = []] =
       byStorage.find(
@@ -23,10 +26,13 @@ export function syncFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
       ) ?? []
     const copiedMs = Math.max(...copies.map(timeOf))
     const dueMs = facts.nowMs - MAX_WAIT_DAYS * DAY_MS
-    if (!originals.some((backup) => timeOf(backup) > copiedMs && timeOf(backup) < dueMs)) return []
+    if (!originals.some((backup) => timeOf(backup) > copiedMs && timeOf(backup) < dueMs)) continue
+
     const reason = `the synced copies on ${target} are more than ${MAX_WAIT_DAYS} days behind ${source}`
     const advice =
       'Check the sync job, its filters and its privileges: https://pbs.proxmox.com/docs/managing-remotes.html'
-    return warning('sync-behind', reason, {advice})
-  })
+    faults.push(warning('sync-behind', reason, {advice}))
+  }
+
+  return faults
 }

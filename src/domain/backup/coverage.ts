@@ -33,12 +33,14 @@ export function excludedDisks(type: GuestType, config: Readonly<Record<string, u
  */
 export function nodeFolders(config: Readonly<Record<string, unknown>>): string[] {
   const lines = Array.isArray(config['lxc']) ? (config['lxc'] as unknown[]) : []
-  const mounted = lines.flatMap((line) => {
+  const mounted: string[] = []
+  for (const line of lines) {
     const [key, value] = Array.isArray(line) ? line.map(String) : []
     const [source = '', , type] = key === 'lxc.mount.entry' ? (value ?? '').trim().split(/\s+/) : []
     const isDevice = /^\/(?:dev|proc|run|sys)(?:\/|$)/.test(source) && type === 'none'
-    return source.startsWith('/') && !isDevice ? source : []
-  })
+    if (source.startsWith('/') && !isDevice) mounted.push(source)
+  }
+
   const given = String(config['args'] ?? '')
     .split(/\s+(?=-)/)
     .filter((option) => /^-(?:drive|fsdev|virtfs)\s(?!.*(?:pflash|readonly=on))/.test(option))

@@ -35,9 +35,11 @@ export function volumesToDelete(
   guest: Pick<Guest, 'type' | 'vmid'>,
   config: Readonly<Record<string, unknown>>,
 ): DeletedVolume[] {
-  const texts = Object.fromEntries(
-    Object.entries(config).flatMap(([key, value]) => (typeof value === 'string' ? [[key, value]] : [])),
-  )
+  const texts: Record<string, string> = {}
+  for (const [key, value] of Object.entries(config)) {
+    if (typeof value === 'string') texts[key] = value
+  }
+
   return disksOf(guest.type, {now: texts, next: texts})
     .filter(({kind, volume}) => kind !== 'cdrom' && kind !== 'bind' && ownerOf(volume) === guest.vmid)
     .map(({key, volume, sizeBytes}: DiskLine) => ({key, volume, ...(sizeBytes !== undefined && {sizeBytes})}))

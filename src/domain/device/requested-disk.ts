@@ -35,7 +35,9 @@ export function readRequestedDisk(
   const {action, mount, text} = desired
   const unused = /^unused\d+(?=,|$)/.exec(text)?.[0]
   if (unused !== undefined && diskAt(guest.type, settings, unused) === undefined) {
-    const keys = disksOf(guest.type, settings).flatMap((disk) => (disk.unused ? disk.key : []))
+    const keys = disksOf(guest.type, settings)
+      .filter((disk) => disk.unused)
+      .map(({key}) => key)
     return fail('not-found', `${guestLabel(guest)} has no "${unused}"`, {
       hint: `Unused disks: ${keys.join(', ') || 'none'}`,
       details: {disk: unused, disks: keys},

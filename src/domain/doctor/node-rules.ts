@@ -207,7 +207,11 @@ export function serviceFindings(nodes: readonly NodeServices[], standalone: bool
 
 /** Nodes with an older version than others. */
 export function versionFindings(nodes: readonly Pick<NodeDetails, 'node' | 'version'>[], onNode: OnNode): Diagnosis[] {
-  const known = nodes.flatMap(({node, version}) => (version === undefined ? [] : [{node, version}]))
+  const known: {node: string; version: string}[] = []
+  for (const {node, version} of nodes) {
+    if (version !== undefined) known.push({node, version})
+  }
+
   const newest = [...known].sort((a, b) => naturalOrder(b.version, a.version))[0]
   if (newest === undefined) return []
   const majorOf = (version: string) => Number(version.split('.', 1)[0])

@@ -101,5 +101,6 @@ async function yamlSettings(text: string): Promise<Settings> {
 
 /** The items of a setting that may be a list, a single value or empty. */
 export function itemsOf(value: unknown): unknown[] {
-  return [value ?? []].flat()
+  if (value === undefined || value === null) return []
+  return Array.isArray(value) ? [...value] : [value]
 }

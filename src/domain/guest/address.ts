@@ -125,12 +125,15 @@ function addressesOf(
   const mac = anyCase?.toUpperCase()
   const net = known ?? (mac === undefined ? undefined : netByMac.get(mac))
   if (net === undefined && INTERNAL.test(name)) return []
-  return addresses.flatMap((text) => {
+
+  const usable: GuestAddress[] = []
+  for (const text of addresses) {
     // The guest controls this text, and users paste it into commands. So only the parsed address is used, without its zone.
     const [written = '', prefix] = text.split('/')
     const ip = parseIp(written)
-    if (ip === undefined || !isUnicast(ip) || isLoopback(ip)) return []
-    return {
+    if (ip === undefined || !isUnicast(ip) || isLoopback(ip)) continue
+
+    usable.push({
       address: written.replace(/%.*$/s, ''),
       family: ip.family,
       ...(prefix !== undefined && /^\d{1,3}$/.test(prefix) && {prefixLength: Number(prefix)}),
@@ -138,8 +141,10 @@ function addressesOf(
       ...(mac !== undefined && {mac}),
       ...(net !== undefined && {net}),
       source,
-    }
-  })
+    })
+  }
+
+  return usable
 }
 
 function fits({address, family, net}: GuestAddress, request: AddressFilter): boolean {

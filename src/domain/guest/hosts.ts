@@ -1,3 +1,4 @@
+import {compact} from '../compact.js'
 import {defined} from '../defined.js'
 import {checkGuestName} from './name.js'
 
@@ -94,9 +95,7 @@ export function hostOf(guest: Guest, name: string, {address, source}: GuestAddre
 /** The Ansible groups of a host, e.g. `tag_production`. */
 export function groupsOf({node, pool, status, tags, type}: Host): string[] {
   const values = {node: [node], pool: [pool], status: [status], tag: tags, type: [type]}
-  return GROUP_KINDS.flatMap((kind) =>
-    values[kind].flatMap((value) => (value === undefined ? [] : `${kind}_${groupWord(value)}`)),
-  )
+  return GROUP_KINDS.flatMap((kind) => compact(values[kind]).map((value) => `${kind}_${groupWord(value)}`))
 }
 
 /** Ansible allows only letters, digits and underscores. The encoding is reversible, so `a_b`, `a-b` and `a.b` stay three groups. */

@@ -1,3 +1,4 @@
+import {compact} from '../compact.js'
 import {ClusterCapacity} from '../placement/capacity.js'
 import {groupOf} from './groups.js'
 import {
@@ -98,7 +99,8 @@ export function planReturn(
   }
 
   const starts: PlannedStart[] = []
-  for (const guest of origins.flatMap(({shutDown, vmid}) => (shutDown === true ? (known.get(vmid) ?? []) : []))) {
+  const shutDownGuests = compact(origins.filter(({shutDown}) => shutDown).map(({vmid}) => known.get(vmid)))
+  for (const guest of shutDownGuests) {
     if (guest.status !== 'stopped' || guest.template) continue
     const obstacle = startObstacle(board, guest)
     if (obstacle !== undefined) {

@@ -61,7 +61,9 @@ export function isPassthrough(type: GuestType, key: string, value = ''): boolean
 
 /** Returns the names of the guest options that pass through a device, disk, folder or program of the node. */
 export function passthroughKeys(type: GuestType, config: Config): string[] {
-  return Object.entries(asSavedValues(config)).flatMap(([key, value]) => (isPassthrough(type, key, value) ? key : []))
+  return Object.entries(asSavedValues(config))
+    .filter(([key, value]) => isPassthrough(type, key, value))
+    .map(([key]) => key)
 }
 
 /**

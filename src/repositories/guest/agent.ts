@@ -169,10 +169,12 @@ function interfaceFrom(row: Fields, addresses: readonly string[]): GuestInterfac
 }
 
 function addressesOf(row: Fields): string[] {
-  return rowsOf(row['ip-addresses']).flatMap((entry) => {
+  const addresses: string[] = []
+  for (const entry of rowsOf(row['ip-addresses'])) {
     const address = asText(entry['ip-address'])
     const prefix = asNumber(entry.prefix)
-    if (address === undefined) return []
-    return prefix === undefined ? address : `${address}/${prefix}`
-  })
+    if (address !== undefined) addresses.push(prefix === undefined ? address : `${address}/${prefix}`)
+  }
+
+  return addresses
 }

@@ -22,7 +22,7 @@ export class SnapshotRepository extends GuestApi {
         const now = rows.find(({name}) => name === CURRENT)
         const parent = asText(now?.['parent'])
         return {
-          snapshots: oldestFirst(rows.flatMap((row) => (row === now ? [] : snapshotFrom(row)))),
+          snapshots: oldestFirst(rows.filter((row) => row !== now).map(snapshotFrom)),
           ...(parent !== undefined && {parent}),
           running: asFlag(now?.['running']),
         }

@@ -1,4 +1,5 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {asFlag, asNumber, asText, records, requestRecord, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
@@ -22,9 +23,10 @@ export class PhysicalDiskRepository extends Repository {
    */
   controllers(node: string): ResultAsync<string[], Failure> {
     const {pci} = this.api.nodes.$(node).hardware
-    return requestRows(`list the PCI devices of node ${node}`, () => pci.$get()).map((rows) =>
-      rows.flatMap((row) => (asText(row.class)?.startsWith('0x01') === true ? (asText(row.id) ?? []) : [])),
-    )
+    return requestRows(`list the PCI devices of node ${node}`, () => pci.$get()).map((rows) => {
+      const controllers = rows.filter((row) => asText(row.class)?.startsWith('0x01'))
+      return compact(controllers.map((row) => asText(row.id)))
+    })
   }
 
   /** `GET /nodes/{node}/disks/smart` (needs Sys.Audit on `/`) */

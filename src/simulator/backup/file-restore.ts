@@ -34,9 +34,13 @@ export function listFiles(call: Call): Json {
  */
 export function downloadFile(call: Call): Download {
   const {entries, isDamaged, path} = openBackup(call)
-  const files = [...entries].flatMap(([name, {content}]) =>
-    content !== undefined && name.startsWith(`${path}/`) ? {name: name.slice(path.lastIndexOf('/') + 1), content} : [],
-  )
+  const files: {name: string; content: Buffer}[] = []
+  for (const [name, {content}] of entries) {
+    if (content === undefined || !name.startsWith(`${path}/`)) continue
+
+    files.push({name: name.slice(path.lastIndexOf('/') + 1), content})
+  }
+
   const entry = entries.get(path)
   const body = entry === undefined ? Buffer.alloc(0) : (entry.content ?? zipOf(files))
   return new Download('application/octet-stream', isDamaged ? body.subarray(0, body.length >> 1) : body)

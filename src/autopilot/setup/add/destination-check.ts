@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
@@ -97,15 +98,21 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
  */
 export async function readOnlyFolders(settings: AutopilotSettings): Promise<Failure[]> {
   const folders = await responsiveFolders(destinationsOf(settings))
-  return folders.flatMap((folder) => {
+  const failures: Failure[] = []
+  for (const folder of folders) {
     const writable = checkWritable(folder)
-    if (writable.isOk()) return []
-    if (fs.existsSync(folder)) return writable.error
-    // The disk of a copy may be unplugged, but every backup needs the primary folder.
-    if (folder !== folderOf(settings.backup)) return []
-    const hint = prose`Mount its disk, or create the folder: ${runOn('this-computer')`sudo install -d -o "$USER" ${folder}`}`
-    return {...writable.error, hint}
-  })
+    if (writable.isOk()) continue
+
+    if (fs.existsSync(folder)) {
+      failures.push(writable.error)
+    } else if (folder === folderOf(settings.backup)) {
+      // The disk of a copy may be unplugged, but every backup needs the primary folder.
+      const hint = prose`Mount its disk, or create the folder: ${runOn('this-computer')`sudo install -d -o "$USER" ${folder}`}`
+      failures.push({...writable.error, hint})
+    }
+  }
+
+  return failures
 }
 
 function folderOf({repository, root}: BackupSettings): string | undefined {
@@ -156,7 +163,8 @@ function secretWarnings(
 ): string[] {
   if (installation.keyFile === undefined) return []
   const secrets = path.dirname(installation.keyFile)
-  const readable = destinations.flatMap(({backup}) => (isEncrypted(backup) ? [] : (folderOf(backup) ?? [])))
+  const unencrypted = destinations.filter(({backup}) => !isEncrypted(backup))
+  const readable = compact(unencrypted.map(({backup}) => folderOf(backup)))
   if (readable.length === 0 || !sources.some((source) => backsUp(source, secrets))) return []
   return [
     `the backups include ${secrets}, so anyone who can read ${readable.join(' or ')} gets your saved logins and the passwords of encrypted copies. Encrypt that destination, or exclude the folder`,

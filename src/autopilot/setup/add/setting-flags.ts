@@ -44,18 +44,25 @@ const NONE = 'none'
  * a flag cannot express.
  */
 export function settingsOf({settings = {}, type}: Kind): Setting[] {
-  return Object.entries(settings).flatMap(([key, setting]): Setting | [] => {
+  const found: Setting[] = []
+  for (const [key, setting] of Object.entries(settings)) {
     const flag = key.replaceAll('_', '-')
-    if (isSecret(setting))
-      return {key, flag: `${flag}-file`, label: firstSentence(setting.secret), isRequired: setting.required}
+    if (isSecret(setting)) {
+      found.push({key, flag: `${flag}-file`, label: firstSentence(setting.secret), isRequired: setting.required})
+      continue
+    }
+
     const inner = setting instanceof z.ZodMiniOptional ? setting.def.innerType : setting
     const {default: defaultValue, description = key} = z.globalRegistry.get(inner) ?? {}
-    if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) return []
+    if (inner instanceof z.ZodMiniRecord || description.startsWith('Alternative name')) continue
+
     // A `command` health check always needs `--command`, and likewise for other types. The schema marks that key as
     // optional only because config files may call it `script` instead.
     const isRequired = inner === setting || key === type
-    return {key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue}
-  })
+    found.push({key, flag, label: firstSentence(description), isRequired, schema: setting, defaultValue})
+  }
+
+  return found
 }
 
 /**

@@ -352,11 +352,16 @@ function withAddressHint(problem: string): string {
 function problemsIn(report: string): readonly string[] {
   try {
     const {databases = [], error, results = []} = JSON.parse(report) as ValidationReport
-    return [
-      ...(error === undefined ? [] : [error.message]),
-      ...results.flatMap((result) => (result.error === undefined ? [] : `${result.target}: ${result.error.message}`)),
-      ...databases.flatMap(({problem, service}) => (problem === undefined ? [] : `${service}: ${problem}`)),
-    ]
+    const problems = error === undefined ? [] : [error.message]
+    for (const result of results) {
+      if (result.error !== undefined) problems.push(`${result.target}: ${result.error.message}`)
+    }
+
+    for (const {problem, service} of databases) {
+      if (problem !== undefined) problems.push(`${service}: ${problem}`)
+    }
+
+    return problems
   } catch {
     return ['the deployed autopilot could not validate its config file']
   }

@@ -48,9 +48,11 @@ interface AccessChange {
  * @param release major release of Proxmox VE
  */
 export function sideEffects(grants: readonly ApiGrant[], release: number): string[] {
-  return [...SIDE_EFFECTS, ...(release < 9 ? BEFORE_RELEASE_9 : [])].flatMap(([path, privilege, text]) =>
-    grants.some((grant) => path.test(grant.path) && grant.privileges.some((name) => privilege.test(name))) ? text : [],
-  )
+  const isGranted = (path: RegExp, privilege: RegExp): boolean =>
+    grants.some((grant) => path.test(grant.path) && grant.privileges.some((name) => privilege.test(name)))
+
+  const effects = release < 9 ? [...SIDE_EFFECTS, ...BEFORE_RELEASE_9] : SIDE_EFFECTS
+  return effects.filter(([path, privilege]) => isGranted(path, privilege)).map(([, , text]) => text)
 }
 
 /**

@@ -142,7 +142,7 @@ export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): A
     privileges: privileges.filter(({privilege}) => facts.release >= 8 || !/^(?:Mapping\.|SDN\.Use)/.test(privilege)),
     vmids: facts.vmids,
     notFound: services.map(({name}) => name).filter((name) => !facts.guests.has(name)),
-    unread: [...facts.guests].flatMap(([name, {config}]) => (config === undefined ? name : [])),
+    unread: [...facts.guests].filter(([, {config}]) => config === undefined).map(([name]) => name),
     nodes: uses.filter(({usesNodes}) => usesNodes === true),
     facts,
     ...namedHosts(settings),

@@ -1,5 +1,6 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 
+import {compact} from '../../../domain/compact.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {grantCommands} from '../../../domain/access/grant-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -96,10 +97,10 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
 
 /** Formats an access report: one line for everything that works, then each failure with its fix. */
 export function accessLines({results}: AccessReport): Prose[] {
-  const working = results.flatMap((result) => (result.ok ? result.target : []))
-  const failures = results.flatMap((result) =>
-    result.ok ? [] : joinProse([`${result.target}: ${result.error.message}`, result.error.hint], '\n  '),
-  )
+  const working = results.filter((result) => result.ok).map(({target}) => target)
+  const failures = results
+    .filter((result) => !result.ok)
+    .map(({error, target}) => joinProse([`${target}: ${error.message}`, error.hint], '\n  '))
   return [...(working.length > 0 ? [`access works: ${working.join(', ')}`] : []), ...failures]
 }
 
@@ -135,10 +136,12 @@ function clusterTrials(
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): ResultAsync<AccessNeeds, Failure> {
   const deploy = {restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
-    const privileges = needs.privileges.flatMap((need) => {
-      // Skip privileges that are not essential. Finding guests without backups is optional, and so is pinging the
-      // original VM in a restore test.
-      if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
+    // Skip privileges that are not essential. Finding guests without backups is optional, and so is pinging the
+    // original VM in a restore test.
+    const essential = needs.privileges.filter(
+      ({privilege, purpose}) => purpose !== 'finding guests without backups' && privilege !== 'VM.GuestAgent.Audit',
+    )
+    const privileges = essential.map((need) => {
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
     })
@@ -211,7 +214,7 @@ function missingPrivileges(missing: readonly PrivilegeNeed[], login: string): Re
 /** Summarizes why access is needed, e.g. `updates of dns; restore tests of dns, proxy`. */
 function purposesOf(needs: readonly Need[]): string {
   const purposes = [...new Set(needs.map(({purpose}) => purpose))].map((purpose) => {
-    const services = needs.flatMap((need) => (need.purpose === purpose ? (need.service ?? []) : []))
+    const services = compact(needs.filter((need) => need.purpose === purpose).map(({service}) => service))
     return services.length === 0 ? purpose : `${purpose} of ${shortList(services)}`
   })
   return purposes.join('; ')

@@ -205,12 +205,16 @@ function storageChoice(name: string, cluster: ClusterFacts, except: readonly str
   const own = cluster.storages.filter(({storage}) => storage === name)
   const [first] = own
   const {rooms, unknown} = spaceFor(cluster, name, except)
-  const problems = [
-    ...rooms.flatMap((room) =>
-      room.missingBytes === undefined ? [] : `needs ${formatSize(room.missingBytes)} more on ${storageLabel(room)}`,
-    ),
-    ...(unknown.length === 0 ? [] : [`no size estimate for ${counted(unknown.length, 'guest')}`]),
-  ]
+
+  const problems: string[] = []
+  for (const room of rooms) {
+    if (room.missingBytes === undefined) continue
+
+    problems.push(`needs ${formatSize(room.missingBytes)} more on ${storageLabel(room)}`)
+  }
+
+  if (unknown.length > 0) problems.push(`no size estimate for ${counted(unknown.length, 'guest')}`)
+
   const others = rooms.filter(({storage}) => storage !== name).map((room) => storageLabel(room))
   const otherStoragesNote =
     others.length === 0 ? '' : `; guests that cannot use ${name} are backed up to ${others.join(', ')}`

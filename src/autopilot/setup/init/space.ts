@@ -33,13 +33,14 @@ interface Space {
 export function spaceFor(cluster: ClusterFacts, storage: string | undefined, except: readonly string[]): Space {
   const draft = draftOf(cluster, storage, [])
   const isExcluded = exceptMatcher([...except])
-  const services = draft.services.flatMap((service) => {
-    const guest = cluster.guests.find(({vmid}) => vmid === service.vmid)!
-    if (isExcluded(guest) || !needsOwnBackup(service)) return []
-    const estimate = cluster.estimates.find((found) => found.service === service.name)
-    const place = {storage: service.storage ?? draft.storage ?? '', node: guest.node}
-    return {name: service.name, placed: estimate === undefined ? [] : [{...estimate, place}]}
-  })
+  const services = draft.services
+    .map((service) => ({service, guest: cluster.guests.find(({vmid}) => vmid === service.vmid)!}))
+    .filter(({guest, service}) => !isExcluded(guest) && needsOwnBackup(service))
+    .map(({guest, service}) => {
+      const estimate = cluster.estimates.find((found) => found.service === service.name)
+      const place = {storage: service.storage ?? draft.storage ?? '', node: guest.node}
+      return {name: service.name, placed: estimate === undefined ? [] : [{...estimate, place}]}
+    })
   const all = services.flatMap(({placed}) => placed)
   return {
     rooms: storageCapacities(cluster.storages, all),

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
+import {compact} from '../../../domain/compact.js'
 import {secretsFolder, stateFolder, type AppEnvironment} from '../../../config/locations.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -19,7 +20,9 @@ export function keptPaths(
     const name = isPrimary ? 'backups' : 'copies'
     const storage = backup.storage ?? backup.fallbackStorage
     const addresses = [backup.repository ?? backup.root, storage && `storage ${storage}`]
-    return addresses.flatMap((address) => (address ? {name, path: withoutLogin(address)} : []))
+    return compact(addresses)
+      .filter((address) => address !== '')
+      .map((address) => ({name, path: withoutLogin(address)}))
   })
   const local = [
     {name: 'keys and passwords', path: secretsFolder(environment)},

@@ -81,9 +81,12 @@ export function checkDeployedGuest({settings}: Autopilot, {kinds, name, service}
 
 /** Returns the services, copy destinations and notification channels as choices for a prompt. */
 export function entryChoices(autopilot: Autopilot, environment: AppEnvironment): {value: string; text: string}[] {
-  return entriesOf(autopilot, undefined, environment).flatMap(({address, kinds, name}) =>
-    kinds.includes('check') ? [] : {value: name, text: `${name}  ${kinds[0]!} ${withoutLogin(address ?? '')}`.trim()},
-  )
+  return entriesOf(autopilot, undefined, environment)
+    .filter(({kinds}) => !kinds.includes('check'))
+    .map(({address, kinds, name}) => ({
+      value: name,
+      text: `${name}  ${kinds[0]!} ${withoutLogin(address ?? '')}`.trim(),
+    }))
 }
 
 function entriesOf(autopilot: Autopilot, check: string | undefined, environment: AppEnvironment): Entry[] {

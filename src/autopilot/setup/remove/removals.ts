@@ -141,7 +141,11 @@ export function channelRemoval(autopilot: Autopilot, channel: Channel, environme
     typeof file === 'string' &&
     path.dirname(file) === secretsFolder(environment) &&
     path.basename(file).startsWith(`autopilot-${name}-${key.replace(/_file$/, '')}`)
-  const secrets = Object.entries(entry).flatMap(([key, value]) => (isCreated(key, value) ? value : []))
+  const secrets: string[] = []
+  for (const [key, value] of Object.entries(entry)) {
+    if (isCreated(key, value)) secrets.push(value)
+  }
+
   return {
     noun: 'notification channel',
     name,

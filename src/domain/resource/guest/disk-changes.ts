@@ -165,5 +165,7 @@ export function diskWarnings({isMove, keepsData, key, present, wanted}: DiskChan
 }
 
 function unusedVolumes(config: Settings): string[] {
-  return Object.entries(config).flatMap(([key, value]) => (/^unused\d+$/.test(key) ? parseDisk(value).volume : []))
+  return Object.entries(config)
+    .filter(([key]) => /^unused\d+$/.test(key))
+    .map(([, value]) => parseDisk(value).volume)
 }

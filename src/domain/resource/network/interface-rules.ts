@@ -65,11 +65,14 @@ export function interfaceObjections(
 
   if (action === 'create' && settings['type'] === 'bond' && !/^bond\d+$/.test(name))
     return [{failure: failure('invalid-parameter', 'the name of a bond must be like bond0')}]
-  const ofKeys = change.keys.flatMap((key) => {
+
+  const invalid: {key: string; failure: Failure}[] = []
+  for (const key of change.keys) {
     const found = settings[key] === undefined ? undefined : keyFailure(change, key, final, isWritable)
-    return found === undefined ? [] : {key, failure: found}
-  })
-  return [...ofKeys, ...(action === 'update' ? losses(change) : [])]
+    if (found !== undefined) invalid.push({key, failure: found})
+  }
+
+  return [...invalid, ...(action === 'update' ? losses(change) : [])]
 }
 
 /** Returns the node in a resource ID: `pve1/vmbr0` -> `pve1`. */

@@ -55,9 +55,9 @@ function changedLines(body: readonly string[], firstOwner: string | undefined): 
     for (const sign of signs) owners[sign] = stanzaOf(text) ?? owners[sign]
     // A line that both files share is a change if it belongs to another interface now.
     if (text === '' || (signs.length === 2 && owners['-'] === owners['+'])) return []
-    return signs.flatMap((sign) =>
-      owners[sign] === '' && text.startsWith('#') ? [] : {sign, text, owner: owners[sign]},
-    )
+    return signs
+      .filter((sign) => owners[sign] !== '' || !text.startsWith('#'))
+      .map((sign) => ({sign, text, owner: owners[sign]}))
   })
 }
 

@@ -54,12 +54,16 @@ export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[
     const nics = parseNics('lxc', yield* pve.repository(GuestRepository).config(container))
     const staticOf = ({addresses}: ConfiguredNic): Cidr[] => addresses.flatMap((text) => parseCidr(text) ?? [])
     const {addresses} = yield* pve.service(AddressService).find(container)
-    const dynamic = addresses.flatMap(({address, net, prefixLength = USUAL_PREFIX}) => {
+
+    const dynamic: string[] = []
+    for (const {address, net, prefixLength = USUAL_PREFIX} of addresses) {
       const ip = parseIp(address)
       const withoutStatic = nics.filter((nic) => !staticOf(nic).some(({family}) => family === ip?.family))
-      if (ip === undefined || !withoutStatic.some((nic) => nic.net === (net ?? nic.net))) return []
-      return networkText(ip, Math.max(prefixLength, MIN_PREFIX[ip.family]))
-    })
+      if (ip === undefined || !withoutStatic.some((nic) => nic.net === (net ?? nic.net))) continue
+
+      dynamic.push(networkText(ip, Math.max(prefixLength, MIN_PREFIX[ip.family])))
+    }
+
     return ok([...new Set([...nics.flatMap(staticOf).map((ip) => networkText(ip)), ...dynamic])])
   })
 }

@@ -109,22 +109,19 @@ async function fromCommand(argv: readonly string[], environment: SecretEnvironme
   })
 }
 
-function commandFailure(
-  program: string,
-  error: Error & {code?: number | string | null; killed?: boolean},
-  timeout: number,
-): Failure {
-  const why =
-    error.code === 'ENOENT'
-      ? 'does not exist'
-      : error.killed
-        ? `timed out after ${timeout / 1000} s`
-        : typeof error.code === 'number'
-          ? `failed with exit code ${error.code}`
-          : `failed (${error.code ?? error.name})`
-  return failure('config-invalid', `secret command ${program} ${why}`, {
+type CommandError = Error & {code?: number | string | null; killed?: boolean}
+
+function commandFailure(program: string, error: CommandError, timeout: number): Failure {
+  return failure('config-invalid', `secret command ${program} ${failureReason(error, timeout)}`, {
     hint: 'run the command yourself to check it; it runs without a shell or terminal',
   })
+}
+
+function failureReason(error: CommandError, timeout: number): string {
+  if (error.code === 'ENOENT') return 'does not exist'
+  if (error.killed) return `timed out after ${timeout / 1000} s`
+  if (typeof error.code === 'number') return `failed with exit code ${error.code}`
+  return `failed (${error.code ?? error.name})`
 }
 
 function readerOf({isMultiLine}: SecretEnvironment): typeof firstLine {

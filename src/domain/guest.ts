@@ -76,7 +76,8 @@ export function guestOnNode(guest: GuestOnNode): GuestOnNode {
 
 /** Returns the noun for messages: `VM`, `container`, or `guest` for either. */
 export function guestNoun(type: GuestType | undefined): string {
-  return type === undefined ? 'guest' : type === 'qemu' ? 'VM' : 'container'
+  if (type === undefined) return 'guest'
+  return type === 'qemu' ? 'VM' : 'container'
 }
 
 /** Names a guest in messages: `web (VM 101)`, or `VM 101` if it has no name. */

@@ -1,6 +1,8 @@
 /** The equivalent of Perl's `$` without modifiers: the end of the text, or just before a final newline. */
 const END = String.raw`(?=\n?(?![\s\S]))`
 const ABSOLUTE_END = String.raw`(?![\s\S])`
+/** The equivalents of Perl's `\A`, `\Z` and `\z`. */
+const ANCHORS: Readonly<Record<string, string>> = {A: '^', Z: END, z: ABSOLUTE_END}
 
 function otherCase(char: string): string {
   return char === char.toLowerCase() ? char.toUpperCase() : char.toLowerCase()
@@ -57,7 +59,7 @@ function translatePerlRegExp(pattern: string): string {
     const char = pattern[index]!
     if (char === '\\') {
       const escape = pattern[index + 1] ?? ''
-      source += escape === 'z' ? ABSOLUTE_END : escape === 'Z' ? END : escape === 'A' ? '^' : char + escape
+      source += ANCHORS[escape] ?? char + escape
       index += 2
     } else if (pattern.startsWith('{,', index)) {
       source += '{0,'
@@ -79,18 +81,17 @@ function translatePerlRegExp(pattern: string): string {
       }
     } else {
       if (char === ')') ignoreCase = flags.pop() ?? false
-      source +=
-        char === '$'
-          ? END
-          : char === '.'
-            ? String.raw`[^\n]`
-            : ignoreCase && /[a-z]/i.test(char)
-              ? `[${char}${otherCase(char)}]`
-              : char
+      source += translateCharacter(char, ignoreCase)
       index++
     }
   }
   return source
+}
+
+function translateCharacter(char: string, ignoreCase: boolean): string {
+  if (char === '$') return END
+  if (char === '.') return String.raw`[^\n]`
+  return ignoreCase && /[a-z]/i.test(char) ? `[${char}${otherCase(char)}]` : char
 }
 
 /**

@@ -49,7 +49,7 @@ export default class Undo extends ResourceCommand {
   async run() {
     const {args, flags} = await this.parse(Undo)
     const record = await this.findRecord(args.id)
-    const onConflict = flags.force ? 'overwrite' : flags['skip-conflicts'] ? 'skip' : 'fail'
+    const onConflict = conflictPolicy(flags)
     const settings = {...(await this.applySettings()), restart: flags.restart}
     const plan = await this.unwrap((await this.use(HistoryUndoService)).plan(record, onConflict, settings))
     return this.revert(record, plan, flags)
@@ -108,4 +108,9 @@ export default class Undo extends ResourceCommand {
     )()
     if (written.isErr()) await this.warning(`cannot mark the change as undone in ${store.folder} (${written.error})`)
   }
+}
+
+function conflictPolicy(flags: {force: boolean; 'skip-conflicts': boolean}) {
+  if (flags.force) return 'overwrite'
+  return flags['skip-conflicts'] ? 'skip' : 'fail'
 }

@@ -137,8 +137,8 @@ export function diskWithVolume(type: GuestType, settings: GuestSettings, volume:
  */
 export function freeDiskSlot(guest: Guest, settings: GuestSettings, desired?: string): Result<string, Failure> {
   const {type} = guest
-  const bus = desired === undefined ? (type === 'qemu' ? defaultBus(settings) : 'mp') : desired.replace(/\d+$/, '')
-  const count = type === 'qemu' ? (BUS_SLOTS[bus] ?? 0) : bus === 'mp' ? MOUNT_POINTS : 0
+  const bus = desired?.replace(/\d+$/, '') ?? (type === 'qemu' ? defaultBus(settings) : 'mp')
+  const count = slotCount(type, bus)
   if (count === 0 || (desired !== undefined && /\d$/.test(desired) && !isDiskKey(type, desired))) {
     return fail('usage', `invalid disk slot "${desired ?? bus}" for a ${type === 'qemu' ? 'VM' : 'container'}`, {
       hint:
@@ -163,6 +163,11 @@ export function freeDiskSlot(guest: Guest, settings: GuestSettings, desired?: st
     hint: type === 'qemu' ? 'Use another bus: --bus scsi' : 'Remove a mount point first',
     details: {bus, slots: count},
   })
+}
+
+function slotCount(type: GuestType, bus: string): number {
+  if (type === 'qemu') return BUS_SLOTS[bus] ?? 0
+  return bus === 'mp' ? MOUNT_POINTS : 0
 }
 
 /** The first free `unusedN` key. */
@@ -198,7 +203,8 @@ function kindOf(type: GuestType, key: string, volume: string, parts: ReadonlyMap
   if (key.startsWith('unused')) return 'unused'
   if (key === 'efidisk0') return 'efi'
   if (key === 'tpmstate0') return 'tpm'
-  if (type === 'lxc') return key === 'rootfs' ? 'rootfs' : volume.startsWith('/') ? 'bind' : 'mount'
+  if (type === 'lxc' && key === 'rootfs') return 'rootfs'
+  if (type === 'lxc') return volume.startsWith('/') ? 'bind' : 'mount'
   if (isCloudInitVolume(volume)) return 'cloudinit'
   return parts.get('media') === 'cdrom' || volume === 'none' || volume === 'cdrom' ? 'cdrom' : 'disk'
 }

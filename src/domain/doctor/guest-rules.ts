@@ -133,9 +133,7 @@ export function haFindings(
       return {
         code: state === 'error' ? 'ha-failed' : 'ha-waiting',
         severity: 'problem',
-        // Some minutes after a node has failed, the names of its guests are unknown.
-        subject:
-          guest === undefined ? id : guest.name === undefined ? guestLabel(guest) : guestArgumentFor(guest, guests),
+        subject: guest === undefined ? id : haSubject(guest, guests),
         message: state === 'error' ? 'HA has given up on it' : `HA waits for node ${node} (${state})`,
         evidence: `state ${state} on ${node}`,
         fix: state === 'error' ? homelab`proxmox ha set ${String(vmid)} --state disabled` : homelab`proxmox ha status`,
@@ -152,6 +150,11 @@ export function haFindings(
     fix: homelab`proxmox api get /cluster/ha/status/current`,
   }
   return [...failed, ...(isDisarmed ? [disarmed] : []), ...empty]
+}
+
+/** Some minutes after a node has failed, the names of its guests are unknown. */
+function haSubject(guest: Guest, guests: readonly Guest[]): string {
+  return guest.name === undefined ? guestLabel(guest) : guestArgumentFor(guest, guests)
 }
 
 /** Guests that HA could move away from their disks. `risk` comes from `strandingRisk`. */

@@ -275,12 +275,7 @@ export function certificateFindings(
   return certificates.flatMap(({file, issuer = '', node, notAfter}): Diagnosis[] => {
     const days = Math.floor((Date.parse(notAfter ?? '') - nowMs) / DAY_MS)
     if (notAfter === undefined || days >= RENEWAL_DAYS) return []
-    const fix =
-      file === OWN
-        ? onNode('pvecm updatecerts --force && systemctl restart pveproxy', node)
-        : /Let's Encrypt|ZeroSSL|Buypass|Google Trust/.test(issuer)
-          ? homelab`proxmox api put /nodes/${node}/certificates/acme/certificate --wait`
-          : homelab`proxmox api delete /nodes/${node}/certificates/custom -d restart=1`
+    const fix = certificateFix({file, issuer, node}, onNode)
     return [
       {
         code: days < 0 ? 'certificate-expired' : 'certificate-expiring',
@@ -292,6 +287,14 @@ export function certificateFindings(
       },
     ]
   })
+}
+
+function certificateFix({file, issuer = '', node}: Pick<NodeCertificate, 'file' | 'issuer' | 'node'>, onNode: OnNode) {
+  if (file === OWN) return onNode('pvecm updatecerts --force && systemctl restart pveproxy', node)
+
+  const isAcme = /Let's Encrypt|ZeroSSL|Buypass|Google Trust/.test(issuer)
+  if (isAcme) return homelab`proxmox api put /nodes/${node}/certificates/acme/certificate --wait`
+  return homelab`proxmox api delete /nodes/${node}/certificates/custom -d restart=1`
 }
 
 /** True if lists of backups and disks are complete: Proxmox VE leaves out what the login may not use. */

@@ -194,7 +194,8 @@ function readField(value: unknown, type: FieldType): unknown {
       // The errors of a firewall rule are an object with a message for each parameter.
       if (typeof value === 'object' && value !== null)
         return Object.entries(value).map(([key, text]) => `${key}: ${String(text).trim()}`)
-      return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : value === undefined ? undefined : []
+      if (value === undefined) return undefined
+      return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : []
     case 'number':
       return value === undefined || value === '' ? undefined : Number(value)
     case 'time':

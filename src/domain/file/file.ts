@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {prose, runOn} from '../text/advice.js'
+import {prose, runOn, type Prose} from '../text/advice.js'
 import type {FailureDetails} from '../failure-details.js'
 
 /** Content types of files: images to import, ISO images, container templates. */
@@ -80,16 +80,21 @@ export function storedName(content: FileContent, name: string): Result<string, F
   }
 
   if (pattern.test(stored)) return ok(stored)
-  const packed = /^(.+)\.(?:gz|xz|zst|bz2|lzo|zip|7z)$/i.exec(stored)?.[1]
   return fail('usage', `invalid name for ${plural}: "${stored}" does not end with ${extensions}`, {
-    hint:
-      content !== 'vztmpl' && packed !== undefined && pattern.test(packed)
-        ? 'Unpack the file first'
-        : content === 'import' && /\.img$/i.test(stored)
-          ? prose`Many cloud images are qcow2 images with another extension (see: ${runOn('this-computer')`qemu-img info FILE`}). If so: --name NAME.qcow2`
-          : 'Choose another name with --name NAME',
+    hint: extensionHint(content, stored),
     details,
   })
+}
+
+function extensionHint(content: FileContent, name: string): Prose {
+  const {pattern} = FILE_KINDS[content]
+  const unpacked = /^(.+)\.(?:gz|xz|zst|bz2|lzo|zip|7z)$/i.exec(name)?.[1]
+  if (content !== 'vztmpl' && unpacked !== undefined && pattern.test(unpacked)) return 'Unpack the file first'
+  if (content === 'import' && /\.img$/i.test(name)) {
+    return prose`Many cloud images are qcow2 images with another extension (see: ${runOn('this-computer')`qemu-img info FILE`}). If so: --name NAME.qcow2`
+  }
+
+  return 'Choose another name with --name NAME'
 }
 
 /** Splits `local:iso/debian-12.iso`; undefined for other volumes. */

@@ -97,7 +97,8 @@ export function unknownKey(type: GuestType, key: string): Failure {
           key,
           configKeys(type).filter((known) => !known.endsWith('[n]')),
         ) ?? closest(name, Object.keys(indexed)))
-  const meant = near === undefined ? undefined : indexed[near] === undefined ? near : `${near}${index ?? 0}`
+  const needsIndex = near !== undefined && indexed[near] !== undefined
+  const meant = needsIndex ? `${near}${index ?? 0}` : near
   return failure(
     'usage',
     highest === undefined

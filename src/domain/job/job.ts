@@ -150,8 +150,11 @@ const DEFAULTS = dictionary<string>({enabled: '1'})
 /** An option as text, in whatever form the server returns it. */
 export function optionText(key: string, value: unknown): string | undefined {
   if (value === undefined || value === null || value === '') return DEFAULTS[key]
-  if (FLAGS.has(key))
-    return value === true || value === 1 || value === '1' ? '1' : DEFAULTS[key] === undefined ? undefined : '0'
+  if (FLAGS.has(key)) {
+    if (value === true || value === 1 || value === '1') return '1'
+    return DEFAULTS[key] === undefined ? undefined : '0'
+  }
+
   if (typeof value === 'object')
     return Object.entries(value)
       .map(([name, part]) => `${name}=${String(part)}`)

@@ -68,14 +68,15 @@ export function stepsToResume({node, steps}: DrainJournal, guests: readonly Wher
   return steps.flatMap((step) => {
     const guest = known.get(step.vmid)
     if (guest === undefined || guest.type !== step.type) return []
-    const state =
-      step.action === 'ha'
-        ? haState(step, guest, node)
-        : step.action === 'move'
-          ? moveState(step, guest, node)
-          : shutdownState(step, guest, node)
+    const state = resumedState(step, guest, node)
     return state === undefined ? [] : [{...step, state}]
   })
+}
+
+function resumedState(step: DrainStep, guest: Where, home: string): DrainStepState | undefined {
+  if (step.action === 'ha') return haState(step, guest, home)
+  if (step.action === 'move') return moveState(step, guest, home)
+  return shutdownState(step, guest, home)
 }
 
 function moveState({manner: mode, state}: MoveStep, guest: Where, home: string): DrainStepState | undefined {

@@ -213,7 +213,7 @@ export function movesOf(
         ...guestRef(guest),
         from: guest.node,
         to,
-        manner: takesMemory(guest) ? (guest.type === 'qemu' ? 'online' : 'restart') : 'offline',
+        manner: moveMode(guest),
         memoryBytes: runningMemory(guest),
         ...(copies.length > 0 && {copies}),
         ...(after.length > 0 && {after}),
@@ -221,6 +221,11 @@ export function movesOf(
         ...score,
       }
     })
+}
+
+function moveMode(guest: PlacementGuest): MoveMode {
+  if (!takesMemory(guest)) return 'offline'
+  return guest.type === 'qemu' ? 'online' : 'restart'
 }
 
 /** Why a unit cannot move to each of the other nodes. */

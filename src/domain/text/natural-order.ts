@@ -27,5 +27,6 @@ function compareText(a: string, b: string): number {
 
 /** Compares strings independently of the locale. */
 function plainOrder(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  if (a === b) return 0
+  return a < b ? -1 : 1
 }

@@ -49,7 +49,8 @@ function parseValues(text: string, {low, high}: Bounds): ReadonlySet<number> | n
     const [, first, last, step] = parts
     const from = first === undefined ? low : Number(first)
     // `3/10` is every tenth value from 3 on; `3` is only 3.
-    const to = last === undefined ? (first === undefined || step !== undefined ? high : from) : Number(last)
+    const impliedEnd = first === undefined || step !== undefined ? high : from
+    const to = last === undefined ? impliedEnd : Number(last)
     if (from < low || to > high || from > to || step === '0') return undefined
     for (let value = from; value <= to; value += Number(step ?? 1)) values.add(value)
   }

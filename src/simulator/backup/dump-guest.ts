@@ -126,9 +126,9 @@ export function volumeLine(
 
   const path = `${key} ('${mountpoint ?? '/'}')`
   if (included) return [`INFO: including mount point ${path} in backup`]
-  return [
-    `INFO: excluding ${mountpoint?.startsWith('/') ? (reason === 'not a volume' ? 'bind' : 'volume') : 'volume'} mount point ${path} from backup (${reason})`,
-  ]
+
+  const kind = mountpoint?.startsWith('/') && reason === 'not a volume' ? 'bind' : 'volume'
+  return [`INFO: excluding ${kind} mount point ${path} from backup (${reason})`]
 }
 
 /** Shuts a guest down before a backup in stop mode. */

@@ -48,7 +48,7 @@ function fillTemplate(template: string, params: PermissionContext['params']): st
 export function normalizeAclPath(text: string): string | undefined {
   if (text === '' || text === '0') return undefined
   const squeezed = text.replaceAll(/\/+/g, '/').replace(/\/$/, '')
-  const path = squeezed === '' ? '/' : squeezed.startsWith('/') ? squeezed : `/${squeezed}`
+  const path = squeezed.startsWith('/') ? squeezed : `/${squeezed}`
   return /^[A-Za-z0-9.\-_/]+$/.test(path) ? path : undefined
 }
 

@@ -138,10 +138,11 @@ class FrameReader {
     if ((first & LAST) === 0) throw new Error('received fragmented websocket frame')
     if ((first & 0x70) !== 0) throw new Error('received websocket frame with RSV flags')
     if ((second & 0x80) === 0) throw new Error('received unmasked websocket frame from client')
-    const short = second & 0x7f
-    const start = short === 127 ? 10 : short === 126 ? 4 : 2
-    if (buffer.length < start) return undefined
-    const length = short === 127 ? Number(buffer.readBigUInt64BE(2)) : short === 126 ? buffer.readUInt16BE(2) : short
+
+    const header = readLength(buffer, second & 0x7f)
+    if (header === undefined) return undefined
+
+    const {length, start} = header
     if (length > MAX_PAYLOAD) throw new Error(`received too large websocket frame (len = ${length})`)
     if (buffer.length < start + 4 + length) return undefined
     const opcode = first & 0x0f
@@ -153,4 +154,11 @@ class FrameReader {
     this.buffer = buffer.subarray(start + 4 + length)
     return {opcode, payload}
   }
+}
+
+/** Returns a frame's payload length and the start of its mask; undefined if the length has not fully arrived. */
+function readLength(buffer: Buffer, short: number): {length: number; start: number} | undefined {
+  if (short < 126) return {length: short, start: 2}
+  if (short === 126) return buffer.length < 4 ? undefined : {length: buffer.readUInt16BE(2), start: 4}
+  return buffer.length < 10 ? undefined : {length: Number(buffer.readBigUInt64BE(2)), start: 10}
 }

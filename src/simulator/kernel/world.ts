@@ -176,7 +176,7 @@ export class World {
   ringFormsIn(from: string): number {
     const changes = this.members()
       .filter((node) => node.node !== from || !node.connected)
-      .map((node) => (node.power === 'off' ? node.downSince : node.connected ? undefined : node.cutSince))
+      .map(lostSince)
     const left = changes.map((since) => (since === undefined ? 0 : this.secondsLeft(since, LOSS_SECONDS)))
     return Math.max(0, ...left)
   }
@@ -271,7 +271,8 @@ export class World {
   private isMajority(from: string, isPresent: (node: NodeRecord) => boolean): boolean {
     const members = this.members()
     const {quorumDevice: device} = this.meta
-    const more = device === undefined ? 0 : device.algorithm === 'lms' ? Math.max(1, members.length - 1) : 1
+    const deviceVotes = device?.algorithm === 'lms' ? Math.max(1, members.length - 1) : 1
+    const more = device === undefined ? 0 : deviceVotes
     const isReached = device?.connected === true && this.store.of('nodes').get(from)?.connected === true
     return members.filter((node) => isPresent(node)).length + (isReached ? more : 0) > (members.length + more) / 2
   }
@@ -289,6 +290,11 @@ export class World {
     if (this.clock.mode.kind === 'instant') return 0
     return Math.max(0, seconds - ((this.clock.nowMs() - sinceMs) * this.clock.pace) / 1000)
   }
+}
+
+function lostSince(node: NodeRecord): number | undefined {
+  if (node.power === 'off') return node.downSince
+  return node.connected ? undefined : node.cutSince
 }
 
 /** Creates a world in memory, or continues with the state in a directory. */

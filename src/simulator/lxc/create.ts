@@ -234,8 +234,11 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     if (old && recovered) checkIdentity(call, old, recovered.contents.config)
     const mounts = recovered?.mounts ?? (plan.mounts['rootfs'] === undefined ? defaultMounts(plan) : plan.mounts)
     for (const [, {volume}] of mountPoints(mounts)) await awaitStorageLock(world, task, volume.split(':', 1)[0]!)
-    const sizes = (key: string): number =>
-      recovered ? savedBytes(recovered, mounts, key) : key === 'rootfs' ? templateBytes(world, plan, node) : 0
+    const sizes = (key: string): number => {
+      if (recovered) return savedBytes(recovered, mounts, key)
+      return key === 'rootfs' ? templateBytes(world, plan, node) : 0
+    }
+
     const created = createVolumes(world, {node, vmid}, mounts, task.log, sizes)
     ;({volumes} = created)
     const bytes = volumes.reduce((sum, {used}) => sum + used, 0)

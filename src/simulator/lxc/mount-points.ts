@@ -63,7 +63,7 @@ export function mountPoints(
 ): readonly (readonly [key: string, mountPoint: MountPoint])[] {
   const index = (key: string): number => Number(/\d+$/.exec(key)?.[0] ?? -1)
   const pattern = unused ? /^(?:rootfs|mp\d+|unused\d+)$/ : /^(?:rootfs|mp\d+)$/
-  const rank = (key: string): number => (key === 'rootfs' ? 0 : key.startsWith('mp') ? 1 : 2)
+  const rank = (key: string): number => ['rootfs', 'mp', 'unused'].findIndex((prefix) => key.startsWith(prefix))
   return Object.keys(config)
     .filter((key) => pattern.test(key))
     .sort((a, b) => rank(a) - rank(b) || index(a) - index(b))

@@ -65,7 +65,8 @@ export function interfaces(world: World, guest: GuestRecord | undefined): Json {
     const ip = net.get('ip')
     const hasLink = net.get('link_down') !== '1'
     const lease = hasLink ? leasedAddress(hwaddr) : undefined
-    const address = ip === 'dhcp' ? lease : ip === 'manual' ? undefined : ip
+    const staticAddress = ip === 'manual' ? undefined : ip
+    const address = ip === 'dhcp' ? lease : staticAddress
     const addresses = isBootStuck ? [] : [address, hasLink ? linkLocal(hwaddr) : undefined]
     found.push(interfaceEntry(world, net.get('name') ?? key, hwaddr, ...addresses))
   }

@@ -31,20 +31,26 @@ function isLocalDevice(key: string, value: string): boolean {
 
 function mappedResources({config}: GuestRecord): readonly (readonly [string, string])[] {
   return Object.entries(config).flatMap(([key, value]) => {
-    const {head, properties} = parseProperties(String(value), [key.startsWith('virtiofs') ? 'dirid' : 'host'])
-    const mapping = /^(?:hostpci|usb)\d+$/.test(key)
-      ? properties.get('mapping')
-      : /^virtiofs\d+$/.test(key)
-        ? head
-        : undefined
+    const mapping = mappingName(key, String(value))
     return mapping === undefined ? [] : [[key, mapping] as const]
   })
+}
+
+function mappingName(key: string, value: string): string | undefined {
+  if (/^(?:hostpci|usb)\d+$/.test(key)) return parseProperties(value, ['host']).properties.get('mapping')
+  if (/^virtiofs\d+$/.test(key)) return parseProperties(value, ['dirid']).head
+  return undefined
+}
+
+function mappingKind(key: string): string {
+  if (key.startsWith('hostpci')) return 'pci'
+  return key.startsWith('usb') ? 'usb' : 'dir'
 }
 
 /** Options with a resource mapping that has no device on a node. */
 export function missingMappings(world: World, guest: GuestRecord, node: string): readonly string[] {
   return mappedResources(guest).flatMap(([key, id]) => {
-    const kind = key.startsWith('hostpci') ? 'pci' : key.startsWith('usb') ? 'usb' : 'dir'
+    const kind = mappingKind(key)
     const map = world.store.of('mappings').get(`${kind}/${id}`)?.['map']
     return [map].flat().some((entry) => String(entry).split(',').includes(`node=${node}`)) ? [] : [key]
   })

@@ -59,10 +59,9 @@ export function sdnObject(objects: SdnObjects, id: string): PropertyRecord {
 
 /** The objects of a view, including the field with their id. */
 export function shownObjects(world: World, kind: SdnKind, idKey: string, view: SdnView): SdnObjects {
-  const config = sdnObjects(world, kind)
-  const objects =
-    view === 'config' ? config : view === 'running' ? runningObjects(world, kind) : pendingObjects(world, kind)
-  const digest = view === 'config' ? digestOf(config) : null
+  const readers = {config: sdnObjects, pending: pendingObjects, running: runningObjects}
+  const objects = readers[view](world, kind)
+  const digest = view === 'config' ? digestOf(objects) : null
   return new Map([...objects].map(([id, value]) => [id, {...value, [idKey]: id, digest}]))
 }
 

@@ -134,6 +134,11 @@ function checkImportSource(call: Call, vmid: number, key: string, source: string
   }
 }
 
+const REQUIRED_FOR_IMPORT: Readonly<Record<string, readonly string[]>> = {
+  efidisk0: ['efitype', 'pre-enrolled-keys'],
+  tpmstate0: ['version'],
+}
+
 /** Refuses contradictory options of a drive. */
 export function checkDriveOptions(options: Readonly<Record<string, number | string>>): void {
   for (const [key, value] of Object.entries(options)) {
@@ -147,12 +152,7 @@ export function checkDriveOptions(options: Readonly<Record<string, number | stri
       })
     }
 
-    const missing =
-      key === 'efidisk0'
-        ? ['efitype', 'pre-enrolled-keys'].find((name) => !drive.properties.has(name))
-        : key === 'tpmstate0'
-          ? ['version'].find((name) => !drive.properties.has(name))
-          : undefined
+    const missing = REQUIRED_FOR_IMPORT[key]?.find((name) => !drive.properties.has(name))
     if (missing !== undefined) paramError({[key]: `${key} requires '${missing}' when using 'import-from'`})
   }
 }

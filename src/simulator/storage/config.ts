@@ -113,12 +113,15 @@ export function updatedConfig(
   return next
 }
 
+/** The option that names the volume group or pool, by storage type. */
+const POOL_OPTIONS: Readonly<Record<string, string>> = {lvm: 'vgname', lvmthin: 'vgname', zfspool: 'pool'}
+
 /**
  * Nodes without the volume group or pool of a new storage. It only exists if another storage uses it, an installer creates it, or
  * it is on a LUN.
  */
 function missingOn(world: World, type: string, config: PropertyRecord): readonly string[] {
-  const option = type === 'zfspool' ? 'pool' : type === 'lvm' || type === 'lvmthin' ? 'vgname' : undefined
+  const option = POOL_OPTIONS[type]
   if (option === undefined || config['base'] !== undefined || ['pve', 'rpool'].includes(String(config[option])))
     return []
   const same = ordered(world).filter((other) => other.config[option] === config[option])
@@ -171,7 +174,7 @@ function readOptions(type: string, params: Params): {[option: string]: PropertyR
     if (option === 'encryption-key') options[option] = keyFingerprint(String(value))
     if (SECRET_OPTIONS.has(option)) continue
     const text = Array.isArray(value) ? value.join(',') : String(value)
-    options[option] = BOOLEANS.has(option) ? (/^(?:1|on|true|yes)$/i.test(text) ? 1 : 0) : checked(type, option, text)
+    options[option] = BOOLEANS.has(option) ? Number(/^(?:1|on|true|yes)$/i.test(text)) : checked(type, option, text)
   }
 
   return options

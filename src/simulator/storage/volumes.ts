@@ -142,7 +142,8 @@ export function volumeSupports(
   snapname?: string,
 ): boolean {
   const storage = storageConfig(world, volume.storage)
-  const state: VolumeState = snapname !== undefined ? 'snap' : isBaseVolume(volume) ? 'base' : 'current'
+  const ownState = isBaseVolume(volume) ? 'base' : 'current'
+  const state: VolumeState = snapname === undefined ? ownState : 'snap'
   return typeSupports(storage.type, volume.format, feature, state)
 }
 

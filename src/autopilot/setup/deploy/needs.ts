@@ -203,7 +203,8 @@ function serviceUses(
   const {backup, restoreTest, type, update} = service
   // To run a program in a VM, the autopilot uses the guest agent. For a container, it uses `pct exec` on the node.
   const isContainer = type === 'lxc'
-  const agent = isContainer ? [] : release >= 9 ? ['VM.GuestAgent.Unrestricted'] : ['VM.Monitor']
+  const agentPrivilege = release >= 9 ? 'VM.GuestAgent.Unrestricted' : 'VM.Monitor'
+  const agent = isContainer ? [] : [agentPrivilege]
   const uses: Use[] = [{purpose: 'monitoring', grants: [[own, 'VM.Audit']]}]
   // Earlier releases have only VM.Monitor, which would also let the token run programs in the VM.
   if (!isContainer && release >= 9) uses.push({purpose: 'finding full disks', grants: [[own, 'VM.GuestAgent.Audit']]})

@@ -35,7 +35,8 @@ export default class BackupNotes extends BackupCommand<WithCreatedAt<BackupDetai
       return this.present(withCreatedAt(shown), {text: shown.notes ?? '', nameKey: 'volume', verbatim: true})
     }
 
-    const text = flags.clear ? '' : args.text === '-' ? await this.unwrap(readStdin(this.runtime)) : (args.text ?? '')
+    const typed = flags.clear ? '' : (args.text ?? '')
+    const text = typed === '-' ? await this.unwrap(readStdin(this.runtime)) : typed
     const changed = await this.unwrap(changes.setNotes(backup, text))
     return this.present(withCreatedAt(changed), {
       text: `notes of ${changed.volume}: ${changed.changed ? 'changed' : 'no changes'}`,

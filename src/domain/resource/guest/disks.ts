@@ -56,15 +56,21 @@ export function parseDisk(value: Value): Disk {
     return {source: 'request', volume, parts, ...defined(wanted)}
   }
 
-  const isOwn = storageOf(volume) !== undefined && GUEST_VOLUME.test(volume) && !/:(?:iso|import)\//.test(volume)
   return defined({
-    source: isCloudInitVolume(volume) ? ('cloudinit' as const) : isOwn ? ('volume' as const) : ('external' as const),
+    source: volumeSource(volume),
     volume,
     storage: storageOf(volume),
     sizeBytes: bytesOf(parts.get('size'), 'B'),
     format: parts.get('format') ?? /\.(qcow2|raw|vmdk)$/.exec(volume)?.[1],
     parts,
   })
+}
+
+function volumeSource(volume: string): Disk['source'] {
+  if (isCloudInitVolume(volume)) return 'cloudinit'
+
+  const isOwn = storageOf(volume) !== undefined && GUEST_VOLUME.test(volume) && !/:(?:iso|import)\//.test(volume)
+  return isOwn ? 'volume' : 'external'
 }
 
 /** The disk in a slot; undefined if the slot is empty. */

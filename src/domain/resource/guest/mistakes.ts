@@ -48,7 +48,8 @@ function optionMistakes(type: GuestType, key: string): Mistake[] {
   if (isGenerated(key)) return [{path, message: 'is maintained by Proxmox VE', remedy: 'remove it'}]
   if (NOT_SETTINGS.test(key)) return [{path, message: 'is not a setting', remedy: 'remove it'}]
   if (!isDiskKey(type, key) && !isNetKey(key)) return []
-  const map = isNetKey(key) ? 'nets' : type === 'qemu' ? 'disks' : 'mounts'
+  const diskMap = type === 'qemu' ? 'disks' : 'mounts'
+  const map = isNetKey(key) ? 'nets' : diskMap
   return [{path, message: 'is a device', remedy: `describe it as ${key === 'rootfs' ? key : `${map}.${key}`}`}]
 }
 

@@ -297,7 +297,8 @@ function lrmEntry(world: World, node: string, now: number, hasServices: boolean)
   if (!lrm) return {...base, status: `${node} (unable to read lrm status)`}
   const age = ageText(now, lrm.timestamp)
   const state = lrm.state === 'wait_for_agent_lock' && !hasServices ? 'idle' : lrm.state
-  const text = lrm.mode === 'maintenance' ? 'maintenance mode' : age === 'active' ? state : age
+  const activity = age === 'active' ? state : age
+  const text = lrm.mode === 'maintenance' ? 'maintenance mode' : activity
   const holdsLock = lrm.state === 'active' || lrm.state === 'maintenance'
   const watchdog = `watchdog ${age === 'active' && holdsLock ? 'active' : 'standby'}`
   const details = [text, ...(isAtLeast(world.release, '9.2') ? [watchdog] : []), perlTime(lrm.timestamp)]

@@ -151,8 +151,13 @@ function entries({store}: World, kind: string): readonly Named[] {
     kind,
     name: key.slice(prefix.length),
     entry,
-    origin: !BUILTIN.has(key) ? 'user-created' : BUILTIN.get(key) === entry ? 'builtin' : 'modified-builtin',
+    origin: entryOrigin(key, entry),
   }))
+}
+
+function entryOrigin(key: string, entry: PropertyRecord): Named['origin'] {
+  if (!BUILTIN.has(key)) return 'user-created'
+  return BUILTIN.get(key) === entry ? 'builtin' : 'modified-builtin'
 }
 
 function targets(world: World): readonly Named[] {

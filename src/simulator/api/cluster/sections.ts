@@ -68,7 +68,7 @@ function clusterLog(call: Call): Json {
     const common = {uid: 0, tag: 'pvedaemon', node, user, pid: 370 + (pid % 3)}
     all.push({...common, time: starttime, pri: INFO, msg: `starting task ${upid}`})
     if (endtime !== undefined && status !== undefined) {
-      const pri = status === 'OK' ? INFO : /^WARNINGS: \d+$/.test(status) ? INFO : ERROR
+      const pri = status === 'OK' || /^WARNINGS: \d+$/.test(status) ? INFO : ERROR
       all.push({...common, time: endtime, pri, msg: `end task ${upid} ${status}`})
     }
   }

@@ -8,6 +8,7 @@ import {updateContainer} from '../../lxc/update.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
+import type {GuestRecord} from '../../kernel/state.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}'
 
@@ -32,12 +33,12 @@ export const lxcConfigRoutes: Routes = {
 function readConfig(call: Call): Json {
   const {world, node, vmid} = call
   const guest = loadGuest(world, 'lxc', node, vmid)
-  const snapshot = call.text('snapshot')
-  const config =
-    snapshot === undefined
-      ? call.flag('current')
-        ? guest.config
-        : nextConfig(guest)
-      : snapshotOf(guest, snapshot).config
+  const config = requestedConfig(call, guest)
   return {...readableOptions(call, shownOptions(config)), digest: configDigest(world, guest)}
+}
+
+function requestedConfig(call: Call, guest: GuestRecord) {
+  const snapshot = call.text('snapshot')
+  if (snapshot !== undefined) return snapshotOf(guest, snapshot).config
+  return call.flag('current') ? guest.config : nextConfig(guest)
 }

@@ -144,14 +144,15 @@ function splitCidr(value: {[key: string]: Json}, suffix: '' | '6'): void {
 /** Only global, unique-local and link-local unicast addresses are valid for a host. */
 function checkHostAddress(address: string): void {
   if (!isIPv6(address)) paramError({address: `${address} is not a valid host IPv6 address.`})
-  const type = /^ff/i.test(address)
-    ? 'MULTICAST'
-    : address === '::'
-      ? 'UNSPECIFIED'
-      : address === '::1'
-        ? 'LOOPBACK'
-        : undefined
+  const type = reservedType(address)
   if (type !== undefined) paramError({address: `${address} with type '${type}', cannot be used as host IPv6 address.`})
+}
+
+function reservedType(address: string): string | undefined {
+  if (/^ff/i.test(address)) return 'MULTICAST'
+  if (address === '::') return 'UNSPECIFIED'
+  if (address === '::1') return 'LOOPBACK'
+  return undefined
 }
 
 function isWanted(call: Call, iface: string, {type}: Interface): boolean {

@@ -41,7 +41,8 @@ export function hotplug(call: Call, guest: GuestRecord): void {
 
 function hotplugFeatures({config}: GuestRecord): ReadonlySet<string> {
   const text = String(config['hotplug'] ?? DEFAULT_FEATURES)
-  return new Set((text === '1' ? DEFAULT_FEATURES : text === '0' ? '' : text).split(/[\s,;]+/))
+  if (text === '0') return new Set()
+  return new Set((text === '1' ? DEFAULT_FEATURES : text).split(/[\s,;]+/))
 }
 
 function isHotpluggable(

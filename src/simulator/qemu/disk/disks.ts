@@ -163,7 +163,8 @@ async function createImage(
 ): Promise<VolumeRecord> {
   const storage = storageOnNode(world, storageId, request.node)
   const efi = EFI_BYTES[drive.properties.get('efitype') ?? '2m']!
-  const sizeBytes = key === 'efidisk0' ? efi : key === 'tpmstate0' ? TPM_BYTES : bytes
+  const fixedSizes: Record<string, number> = {efidisk0: efi, tpmstate0: TPM_BYTES}
+  const sizeBytes = fixedSizes[key] ?? bytes
   // the size of a block device is rounded up to its extents
   const isFile = storageType(storage.type).layout === 'file'
   const volume = allocateVolume(world, {

@@ -6,6 +6,8 @@ import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
 const ONE = {exactlyOne: ['nodes', 'together', 'apart']}
 
+const KIND_FLAGS = ['together', 'apart', 'avoid'] as const
+
 export default class HaRuleCreate extends BaseCommand {
   static override summary = 'Create an HA placement rule.'
   static override description = [
@@ -47,9 +49,8 @@ export default class HaRuleCreate extends BaseCommand {
   async run() {
     const {argv, flags} = await this.parse(HaRuleCreate)
     const [name = '', ...guests] = argv as string[]
-    const {apart, avoid, nodes = '', strict, together} = flags
-    const nodeKind = avoid ? 'avoid' : 'nodes'
-    const kind = together ? 'together' : apart ? 'apart' : nodeKind
+    const {nodes = '', strict} = flags
+    const kind = KIND_FLAGS.find((flag) => flags[flag]) ?? 'nodes'
     const rules = await this.use(HaRuleService)
     const request = {name, kind, guests, nodes: nodes.split(',').filter(Boolean), strict} as const
     const text = `HA rule ${name} for ${guests.join(', ')}`

@@ -1,4 +1,4 @@
-import {okAsync, type ResultAsync} from 'neverthrow'
+import {okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
@@ -73,16 +73,20 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
   captureScreen(vm: GuestRef, signal?: AbortSignal): ResultAsync<Bitmap, Failure> {
     const what = `the screen of ${guestLabel(vm)}`
     const send = () => this.api.nodes.$(vm.node).qemu.$(vm.vmid).vncproxy.$post({websocket: true})
-    return this.open(what, `/nodes/${vm.node}/qemu/${vm.vmid}`, send).andThen(({address, password, upid}) => {
-      const explain = ({kind, message}: Failure): Failure => ({
+    const opened = this.open(what, `/nodes/${vm.node}/qemu/${vm.vmid}`, send)
+    const {connection} = this
+
+    return safeTry(async function* () {
+      const {address, password, upid} = yield* opened
+      const captured = yield* connection
+        .captureScreen(address, {password: password ?? address.ticket, signal})
+        .mapErr((error) => failureFromRequest(error, {what: `read ${what}`}))
+
+      return captured.mapErr(({kind, message}): Failure => ({
         kind,
         message: `Cannot read ${what}: ${message}`,
         hint: prose`Try again, or see the console's log: ${homelab`proxmox task log ${upid}`}`,
-      })
-      return this.connection
-        .captureScreen(address, {password: password ?? address.ticket, signal})
-        .mapErr((error) => failureFromRequest(error, {what: `read ${what}`}))
-        .andThen((captured) => captured.mapErr(explain))
+      }))
     })
   }
 

@@ -107,11 +107,15 @@ export class DeployedAccess extends Service {
    * a token, also deletes their shared Proxmox user, roles and empty pools.
    */
   forget(container: string, options: WaitOptions): ResultAsync<void, Failure> {
-    return this.grant(container, new Map(), options)
-      .andThen(() => removeEntry(this.pve, TOKEN, tokenOf(container), options))
-      .andThen(() => this.granted())
-      .andThen(({tokens}) => (tokens.size > 0 ? ok() : removeEntry(this.pve, USER, DEPLOYED_USER, options)))
-      .andThen(() => forgetContainer(this.pve, container, options))
+    return this.steps(async function* () {
+      yield* this.grant(container, new Map(), options)
+      yield* removeEntry(this.pve, TOKEN, tokenOf(container), options)
+
+      const {tokens} = yield* this.granted()
+      if (tokens.size === 0) yield* removeEntry(this.pve, USER, DEPLOYED_USER, options)
+
+      return forgetContainer(this.pve, container, options)
+    })
   }
 
   /** True if the cluster still has the API token or the user group that was created for this autopilot container. */

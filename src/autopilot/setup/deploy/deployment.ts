@@ -1,7 +1,7 @@
 import {createHash, X509Certificate} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 
 import {localSink, localSource} from '../../../cli/process/local-file.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
@@ -287,35 +287,44 @@ export class Deployment {
 
   private saveState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
     const {runtime} = this.parts
+    const {savedStateFile} = this
     const key = './root/.config/homelab/secrets/backup-key'
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
-    return inside.run('archive the autopilot state', pack).andThen((text) => {
+
+    return safeTry(async function* () {
+      const text = yield* inside.run('archive the autopilot state', pack)
       // The container may have no state to download, for example after an interrupted deployment. Do not overwrite an
       // earlier download in that case.
-      if (text !== 'packed') return okAsync(undefined)
-      fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
-      return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>
-        pullFromContainer(inside.place, PACKED, sink).andThen(() => sink.commit()),
-      )
+      if (text !== 'packed') return ok()
+
+      fs.mkdirSync(path.dirname(savedStateFile), {recursive: true, mode: 0o700})
+      const {sink} = yield* localSink(runtime, savedStateFile, '')
+      yield* pullFromContainer(inside.place, PACKED, sink)
+      return sink.commit()
     })
   }
 
   /** Restores the state that `deploy --remove` saved for a container with this name. */
   private restoreState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
-    if (!fs.existsSync(this.savedStateFile)) return okAsync(undefined)
+    const {runtime} = this.parts
+    const {savedStateFile} = this
+    if (!fs.existsSync(savedStateFile)) return okAsync(undefined)
+
     // Unpack the saved autopilot state into a temporary folder, and then rename that folder. That way, a partly
     // unpacked state is never used.
     const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
 mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
 mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
-    return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((stateExists) =>
-      stateExists === 'yes'
-        ? okAsync<unknown, Failure>(undefined)
-        : localSource(this.parts.runtime, this.savedStateFile)
-            .andThen(({bytes}) => pushToContainer(inside.place, PACKED, bytes))
-            .andThen(() => inside.run('restore the autopilot state', unpack)),
-    )
+
+    return safeTry(async function* () {
+      const stateExists = yield* inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`)
+      if (stateExists === 'yes') return ok()
+
+      const {bytes} = yield* localSource(runtime, savedStateFile)
+      yield* pushToContainer(inside.place, PACKED, bytes)
+      return inside.run('restore the autopilot state', unpack)
+    })
   }
 }
 

@@ -21,6 +21,7 @@ export function selectionFields(paths: readonly string[]): Record<string, string
 
 /** Returns the fields of the restore form that bring back the data of a finding. An empty `to` means a new folder. */
 export function restoreFields({code, loss, subject}: StoredFinding): Record<string, string> {
+  if (code === 'backup-bypassed') return {to: ''}
   if (!isDataLoss({kind: code})) return {}
   return isDeletion(loss) ? selectionFields([pathOfSubject(subject)]) : {to: ''}
 }

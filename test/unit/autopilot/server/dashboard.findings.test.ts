@@ -270,6 +270,7 @@ describe('findings in the dashboard', () => {
     const findings: StoredFinding[] = [
       {...NOTICE, loss: {files: 12, how: 'overwritten'}},
       {...withoutLoss, code: 'files-corrupted'},
+      {...withoutLoss, code: 'backup-bypassed'},
       withoutLoss,
     ]
     for (const finding of findings) {

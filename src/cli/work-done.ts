@@ -9,7 +9,7 @@ import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 export function withWorkDone(failed: Failure, log: WorkLog, check?: Prose): Failure {
   const {done, running} = log
   // A creation names its own steps, and a rollback has undone the work.
-  const isExplained = failed.details?.['failedStep'] !== undefined || failed.kind === 'rolled-back'
+  const isExplained = failed.details?.failedStep !== undefined || failed.kind === 'rolled-back'
   if (!isCausedByRead(failed, log) || isExplained || done.length + running.size === 0) return failed
 
   const facts = [failed.message]

@@ -74,9 +74,9 @@ export class ApiRepository {
 
 /** Replaces a failure's hint with one that fits a raw API call, where the user chose the path and parameters. */
 function withApiHint(failed: Failure): Failure {
-  const isUnknownCall = failed.kind === 'not-supported' && failed.details?.['status'] === 501
+  const isUnknownCall = failed.kind === 'not-supported' && failed.details?.status === 501
   if (!isUnknownCall && failed.kind !== 'invalid-parameter') return failed
-  if (failed.details?.['reason'] === 'typo') return failed
+  if (failed.details?.reason === 'typo') return failed
   const hint = isUnknownCall
     ? prose`Not every release has every path; see: ${homelab`proxmox api paths`}`
     : 'To list the parameters of this path, run the command with --help'

@@ -62,19 +62,19 @@ export function isRootOnly(failed: Failure): boolean {
 
 /** True if no response came in time. The result is unknown, and the server may only be busy. */
 export function isUnanswered({details, kind}: Failure): boolean {
-  return kind === 'timeout' || details?.['reason'] === 'lost' || details?.['reason'] === 'node-silent'
+  return kind === 'timeout' || details?.reason === 'lost' || details?.reason === 'node-silent'
 }
 
 /** True if the datacenter's `next-id` option forbids the VMID, because a deleted guest had it. */
 export function isVmidRetired(failed: Failure): boolean {
-  return failed.details?.['reason'] === 'vmid-used-before'
+  return failed.details?.reason === 'vmid-used-before'
 }
 
 /** True if the datacenter's `next-id` option forbids a new guest with the VMID. Existing guests are exempt. */
 export function isVmidForbidden(failed: Failure): boolean {
-  return isVmidRetired(failed) || failed.details?.['reason'] === 'vmid-out-of-range'
+  return isVmidRetired(failed) || failed.details?.reason === 'vmid-out-of-range'
 }
 
 export function violatesTokenPolicy(failed: Failure): boolean {
-  return failed.details?.['reason'] === 'token-policy'
+  return failed.details?.reason === 'token-policy'
 }

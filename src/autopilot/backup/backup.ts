@@ -126,7 +126,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   }
 
   protected override isTemporary(failed: Failure): boolean {
-    const reason = failed.details?.['reason']
+    const reason = failed.details?.reason
     return reason === 'guest-locked' || reason === 'lock-timeout' || super.isTemporary(failed)
   }
 

@@ -88,7 +88,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       .filter((copy) => !copy.ok)
       .filter((copy) => {
         const target = due.find(({name}) => name === copy.target)
-        const isUnplugged = target !== undefined && copy.error.details?.['reason'] === 'folder-away'
+        const isUnplugged = target !== undefined && copy.error.details?.reason === 'folder-away'
         return !isUnplugged || targetStatus(autopilot, target, autopilot.timing.now()).isOverdue
       })
     return {run, results: withCopies, failedCopies}

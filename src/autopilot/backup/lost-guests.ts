@@ -44,5 +44,5 @@ export function bundleWarning(failed: Failure): Prose {
 }
 
 export function isLostGuests({details}: Failure): boolean {
-  return details?.['reason'] === REASON
+  return details?.reason === REASON
 }

@@ -603,7 +603,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     // Do not print the run's full report if another process is executing some of its steps. The report would lack the
     // results of those steps.
     const isShared = results.some(
-      (result) => !result.ok && result.error.kind === 'locked' && result.error.details?.['run'] === run,
+      (result) => !result.ok && result.error.kind === 'locked' && result.error.details?.run === run,
     )
     if (whole !== undefined && !isShared) {
       const {text, value, ...report} = whole(run)

@@ -75,7 +75,7 @@ export function checkPlugins(plugins: readonly Plugin[]): Result<void, Failure> 
     plugin.find().match(
       () => [],
       ({details, hint = '', message}) =>
-        (details?.['problems'] as ConfigProblem[] | undefined) ?? [{file: plugin.name, message, remedy: hint}],
+        (details?.problems as ConfigProblem[] | undefined) ?? [{file: plugin.name, message, remedy: hint}],
     ),
   )
   const unique = new Map(problems.map((problem) => [problem.file, problem]))

@@ -305,7 +305,7 @@ export class Outbox {
     const isOverdue = state.messages
       .waiting(0)
       .some((queued) => queued.channel === channel.name && queued.createdAt < since)
-    if (failed?.details?.['isBusy'] === true && !isOverdue) return
+    if (failed?.details?.isBusy === true && !isOverdue) return
     // Track a rejected email recipient separately from a failed channel, so that the email channel can still report the
     // problem to its other recipients.
     const isPartial = failed?.kind === 'partial'

@@ -396,7 +396,7 @@ const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
 function withTokenHint(failed: Failure, id: string): Failure {
   if (failed.kind === 'already-exists')
     return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${shellWord(id)}`}
-  if (failed.details?.['reason'] === 'token-policy') {
+  if (failed.details?.reason === 'token-policy') {
     const hint =
       'If the policy requires privilege separation, add --role ROLE, e.g. --role Administrator. Otherwise create a token in the web interface, and log in with --token-id'
     return {...failed, hint}

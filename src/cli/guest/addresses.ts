@@ -37,7 +37,7 @@ function remark(type: GuestType, unknown: readonly UnknownAddresses[]): string {
 }
 
 function reasonOf({details, message}: UnknownAddresses['why']): string {
-  switch (details?.['reason']) {
+  switch (details?.reason) {
     case 'agent-not-configured':
       return 'its guest agent is not enabled'
     case 'agent-not-answering':

@@ -80,8 +80,8 @@ export function failedText({error, target}: {readonly error: Failure; readonly t
   const more = error.upid === undefined ? undefined : (error.hint ?? `task: ${error.upid}`)
   const needsHint =
     error.details?.reason === 'privilege-missing' ||
-    error.details?.['logFile'] !== undefined ||
-    error.details?.['completed'] !== undefined
+    error.details?.logFile !== undefined ||
+    error.details?.completed !== undefined
   const hint = needsHint ? error.hint : undefined
   return joinProse([line, more ?? hint], '\n  ')
 }

@@ -47,7 +47,7 @@ export async function buildMissingTemplate(
   {batches, built, environment, notFound}: FailedCreation,
   flags: ChangeFlags & {readonly download: boolean},
 ): Promise<TemplateBuildOutput | undefined> {
-  const name = String(notFound.details?.['template'])
+  const name = String(notFound.details?.template)
   const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
   if (batch === undefined || built.has(name)) return command.fail(notFound)
   const catalog = await command.unwrap(knownImages(environment))

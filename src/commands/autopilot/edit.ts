@@ -68,7 +68,7 @@ export default class AutopilotEdit extends AutopilotCommand {
 
   private failAndKeepText(failed: Failure): never {
     const editedFile = this.edited?.file
-    if (editedFile === undefined || failed.details?.['editedFile'] !== undefined) this.fail(failed)
+    if (editedFile === undefined || failed.details?.editedFile !== undefined) this.fail(failed)
     const hint = sentences(failed.hint, `Your text is in ${editedFile}`)
     this.fail({...failed, hint, details: {...failed.details, editedFile}})
   }

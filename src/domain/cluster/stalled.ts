@@ -40,7 +40,7 @@ export function skippedStorage(
 
 /** True for a failure of `skippedStorage`. */
 export function wasSkipped({details}: Failure): boolean {
-  return details?.['reason'] === 'storage-skipped'
+  return details?.reason === 'storage-skipped'
 }
 
 /** The warning about a failed listing. For a skipped storage, it includes the command that asks it anyway. */

@@ -18,12 +18,12 @@ export const POOL_FILLED = 'pool-filled'
 
 /** True if the disks that a task has written cannot be trusted, even if the task itself ended with OK. */
 export function hasFilledPool({details}: Failure): boolean {
-  return details?.['reason'] === POOL_FILLED
+  return details?.reason === POOL_FILLED
 }
 
 /** True if a task goes on in a pool that it may fill. Its OK would prove nothing, so no advice may wait for it. */
 export function isUnwatched({details}: Failure): boolean {
-  return details?.['unwatched'] === true
+  return details?.unwatched === true
 }
 
 /** The free space at which a task is stopped, in bytes. The stop writes the node's page cache to the pool. */

@@ -5,7 +5,7 @@ export const KILLED = 'unexpected status'
 
 /** True if the task of a failure has ended without cleaning up. */
 export function wasKilled({details}: Failure): boolean {
-  return details?.['exitStatus'] === KILLED
+  return details?.exitStatus === KILLED
 }
 
 const NEW_ID = /^new volume ID is '([^']+)'$/

@@ -79,7 +79,7 @@ export class PoolRepository extends Repository {
     return requestRecord(`find the pool "${pool}"`, () => this.api.pools.$(pool).$get())
       .map(() => undefined)
       .orElse((failed) =>
-        failed.kind === 'permission' && failed.details?.['reason'] !== 'pool-unknown' ? ok(undefined) : err(failed),
+        failed.kind === 'permission' && failed.details?.reason !== 'pool-unknown' ? ok(undefined) : err(failed),
       )
   }
 }

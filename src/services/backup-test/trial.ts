@@ -64,11 +64,11 @@ function hintOf(failed: Failure): Prose | undefined {
   const {details, hint, kind, message, taskLog = [], upid} = failed
   const flags = refusedKeys(failed).map((key) => `--accept-key ${key}`)
   if (flags.length > 0) return `If you know that this gives no access to the node or a network, add ${flags.join(' ')}`
-  if (details?.['reason'] === 'root-only')
+  if (details?.reason === 'root-only')
     return 'Log in as root@pam with a password. Otherwise, a VM needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
   if (NO_MEMORY.test([message, ...taskLog].join('\n')))
     return 'Stop other guests, or choose another node with --node. --memory-ceiling sets the percentage of memory that may be in use, e.g. 120'
-  if (kind === 'no-capacity' || details?.['rejected'] !== undefined)
+  if (kind === 'no-capacity' || details?.rejected !== undefined)
     return 'Choose another storage with --storage or another node with --node, or free up space'
   if (upid === undefined) return hint
   return kind === 'timeout'
@@ -271,7 +271,7 @@ export class Trial extends Service {
       const ran = executed.andThen((output) => check.judge(output))
       if (ran.isOk()) return ran
       last = ran.error
-      return hasCheckFailed(last) || last.details?.['reason'] === 'agent-not-answering' ? undefined : ran
+      return hasCheckFailed(last) || last.details?.reason === 'agent-not-answering' ? undefined : ran
     }
     const deadline = awakeTime(clock) + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
     return until(poll, {

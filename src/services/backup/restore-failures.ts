@@ -20,7 +20,7 @@ import type {FailureDetails} from '../../domain/failure-details.js'
 /** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
 export function wasRefused({details, message}: Failure): boolean {
   // The message may quote a line of the log, which can contain file names from the backup.
-  const said = String(details?.['exitStatus'] ?? message)
+  const said = String(details?.exitStatus ?? message)
   return /only root can set|Permission check failed|backup belongs to another guest/.test(said)
 }
 
@@ -35,7 +35,7 @@ export async function withLeftovers(
   node: string,
   at?: number,
 ): Promise<Failure> {
-  const vmid = at ?? failed.details?.['vmid']
+  const vmid = at ?? failed.details?.vmid
   if (failed.upid === undefined || isTaskStillRunning(failed)) return failed
   if (typeof vmid !== 'number') return failed
   const left = await pve.repository(GuestRepository).config({type, vmid, node})
@@ -101,7 +101,7 @@ export async function afterRollback(
   }
   if (isTaskStillRunning(rollback.error)) return {...rollback.error, kind: stuck.kind, message, details}
   // The guest is intact, and only its start failed.
-  if (rollback.error.details?.['restored'] === true) return withKeptCopy(withStartHint(stuck, target), copy)
+  if (rollback.error.details?.restored === true) return withKeptCopy(withStartHint(stuck, target), copy)
   return withSafetyCopyHint(await withLeftovers(pve, stuck, type, node, vmid), copy, wasRunning)
 }
 
@@ -124,7 +124,7 @@ export function withKeptCopy(failed: Failure, copy: BackupMade | undefined): Fai
  */
 export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined, starts = false): Failure {
   if (copy === undefined) return failed
-  const how = failed.details?.['leftBehind'] === false ? ['--vmid', copy.vmid] : ['--in-place', '--no-safety-copy']
+  const how = failed.details?.leftBehind === false ? ['--vmid', copy.vmid] : ['--in-place', '--no-safety-copy']
   const back = prose`To restore the previous state: ${homelab`proxmox backup restore ${copy.volume} ${how} ${starts ? ['--start'] : []}`}`
   return {
     ...failed,

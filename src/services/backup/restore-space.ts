@@ -45,7 +45,7 @@ export function isPuttingBack({backup, kind, request}: Restore): boolean {
 
 /** True for a refusal that `--overcommit` overrides. */
 export function needsOvercommit({details}: Failure): boolean {
-  return details?.['needsOvercommit'] === true
+  return details?.needsOvercommit === true
 }
 
 /** The space of a restore whose task has already ended. */

@@ -155,7 +155,7 @@ export class BackupRestoreService extends Service {
     const made = await this.creations.submit(creation, waitOptions)
     if (made.isErr()) {
       recordDamage(this.pve, prepared, made.error, waitOptions)
-      const pendingVmid = made.error.details?.['vmid']
+      const pendingVmid = made.error.details?.vmid
       const isRunning = made.error.upid !== undefined && isTaskStillRunning(made.error)
       if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number')
         return err(withStartHint(made.error, {type, vmid: pendingVmid}))

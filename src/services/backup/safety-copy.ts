@@ -139,7 +139,7 @@ export class SafetyCopies extends Service {
   /** Cancels the backup task if the command stopped waiting for it, because the task would keep the guest locked. */
   private async cancelRunningBackup(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
     const {hint: _hint, upid, ...rest} = failed
-    if (upid === undefined || !isTaskStillRunning(failed) || failed.details?.['adopted'] === true) return failed
+    if (upid === undefined || !isTaskStillRunning(failed) || failed.details?.adopted === true) return failed
     waitOptions.onStep?.({text: `stop the safety copy of ${guestLabel(target)}`})
     await this.submission.cancel(upid, target, uninterruptible(waitOptions, this.clock))
     return rest

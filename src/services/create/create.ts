@@ -327,7 +327,7 @@ function needsMarker({marker, request, setup}: PlacedGuest): boolean {
 /** Adds how to finish a guest if the command ends before its creation task, which leaves the later steps undone. */
 function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
   const {name, node, request, type} = guest
-  const vmid = failed.details?.['vmid']
+  const vmid = failed.details?.vmid
   // After a handover, the caller finishes the guest.
   if (!isTaskStillRunning(failed) || typeof vmid !== 'number' || request.handover !== undefined) return failed
   if (isUnwatched(failed)) return failed
@@ -374,7 +374,7 @@ function removingOnFailure<T>(
   )
 
   const remove = async (cause: Failure): Promise<Failure> => {
-    const vmid = cause.details?.['vmid']
+    const vmid = cause.details?.vmid
     // Without a running task and a VMID, nothing was created yet.
     const isLeft = isTaskStillRunning(cause) || (hasFilledPool(cause) && cause.cleanup === undefined)
     if (cause.upid === undefined || typeof vmid !== 'number' || !isLeft) return cause

@@ -413,8 +413,7 @@ export class GuestFinishService extends Service {
     const isRejected = at === 'configure' && cause.kind === 'invalid-parameter'
     if (finish.removeOnFailure || (isRejected && finish.removeIfRejected === true)) {
       const {setupScript} = finish
-      const hasLog =
-        setupScript !== undefined && (done.includes('user-data') || cause.details?.['logFile'] !== undefined)
+      const hasLog = setupScript !== undefined && (done.includes('user-data') || cause.details?.logFile !== undefined)
       return this.undo(
         guest,
         {at, done, cause: hasLog ? await withSavedLog(guest, setupScript, cause) : cause},
@@ -446,7 +445,7 @@ export class GuestFinishService extends Service {
     if (removed.isOk()) {
       const message = `${label} was removed because the step "${at}" failed: ${cause.message}`
       // A hint about the stopped task, or about the guest's log, no longer works.
-      const isHintStale = (isTaskStillRunning(cause) && at !== 'cloud-init') || cause.details?.['logFile'] !== undefined
+      const isHintStale = (isTaskStillRunning(cause) && at !== 'cloud-init') || cause.details?.logFile !== undefined
       return {...(isHintStale ? stopped : cause), kind: kindOr('rolled-back'), message, details}
     }
 
@@ -511,7 +510,7 @@ interface BrokenCreation {
 }
 
 function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): Prose {
-  if (cause.details?.['reason'] === 'first-boot-failed') return recreateHint(guest)
+  if (cause.details?.reason === 'first-boot-failed') return recreateHint(guest)
   const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
   if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
   return prose`Finish the remaining steps yourself, or remove it: ${removal(guest)}`

@@ -77,7 +77,7 @@ export class TakenCheck extends Service {
 
   /** Returns the failure for a name or VMID that is in use. If its guest is unfinished, the failure says how to finish it. */
   explain(taken: Failure, guests: readonly Guest[]): ResultAsync<never, Failure> {
-    const vmids = [taken.details?.['vmids'] ?? taken.details?.['vmid']].flat()
+    const vmids = [taken.details?.vmids ?? taken.details?.vmid].flat()
     const explained = async (): Promise<Result<never, Failure>> => {
       for (const guest of guests.filter(({vmid}) => vmids.includes(vmid))) {
         const config = (await this.guests.config(guest)).unwrapOr(undefined)

@@ -180,7 +180,7 @@ export class FileUploadService extends Service {
     sinceMs: number,
     options: ApplyOptions,
   ): Promise<Result<TransferredFile | string, Failure>> {
-    if (failed.kind === 'interrupted' && failed.details?.['sent'] === false)
+    if (failed.kind === 'interrupted' && failed.details?.sent === false)
       return err({...failed, message: `${failed.message}. Nothing was stored`})
     if (failed.kind !== 'outcome-unknown') return err(failed)
     const {before, name, place, receiver = place.node, sizeBytes} = upload

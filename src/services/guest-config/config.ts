@@ -503,7 +503,7 @@ function typoWarnings({guest, values}: ConfigReading, request: ConfigRequest): s
   return [...(request.delete ?? []), ...(request.revert ?? [])]
     .filter((key) => values[key] === undefined && configKind(guest.type, key) === undefined)
     .flatMap((key) => {
-      const meant = unknownKey(guest.type, key).details?.['suggestion']
+      const meant = unknownKey(guest.type, key).details?.suggestion
       return typeof meant === 'string' ? [`"${key}" is not a known key. Did you mean ${meant}?`] : []
     })
 }

@@ -49,6 +49,6 @@ export class OptionCheck extends Service {
 
 function warningFor(type: GuestType, {option, reason}: RefusedOption): string {
   const warning = objectionWarning(option, reason)
-  const meant = configKind(type, option) === undefined ? unknownKey(type, option).details?.['suggestion'] : undefined
+  const meant = configKind(type, option) === undefined ? unknownKey(type, option).details?.suggestion : undefined
   return typeof meant === 'string' ? `${warning}. Did you mean ${meant}?` : warning
 }

@@ -60,7 +60,7 @@ export class FirstBootWaitService extends Service {
     // A negative code means that a signal has ended the script, as when the agent restarts.
     if (script.isOk()) return ok(script.value.exitCode === RESULT_EXIT.running || script.value.exitCode < 0)
     const {details, kind} = script.error
-    if (kind !== 'permission' && details?.['reason'] !== 'agent-command-disabled') return err(script.error)
+    if (kind !== 'permission' && details?.reason !== 'agent-command-disabled') return err(script.error)
 
     // Reading files may still be allowed. cloud-init writes its status when it starts, and its result when it ends.
     const agent = this.pve.repository(AgentRepository)

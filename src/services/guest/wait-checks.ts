@@ -162,9 +162,9 @@ function hostIn(found: Result<readonly GuestAddress[], Failure>): Result<string,
 }
 
 function unseen(why: Failure): Failure | Verdict {
-  const reason = why.details?.['reason']
+  const reason = why.details?.reason
   // The requested NIC does not exist; the failure lists the existing ones.
-  if (FATAL.has(why.kind) || why.details?.['cards'] !== undefined) return why
+  if (FATAL.has(why.kind) || why.details?.cards !== undefined) return why
   if (reason === 'agent-not-configured') return NO_AGENT
   return isAgentSilent(why)
     ? {...pending('the guest agent does not answer'), isAgentSilent: true}
@@ -173,19 +173,19 @@ function unseen(why: Failure): Failure | Verdict {
 
 /** True if a request failed because the guest agent is enabled, but does not answer. */
 export function isAgentSilent({details}: Failure): boolean {
-  return details?.['reason'] === 'agent-not-answering' || details?.['reason'] === 'agent-fell-silent'
+  return details?.reason === 'agent-not-answering' || details?.reason === 'agent-fell-silent'
 }
 
 /** True if the guest agent may not start a program, because of its own configuration or of SELinux. */
 export function isAgentRestricted({details}: Failure): boolean {
-  return details?.['reason'] === 'agent-command-disabled' || details?.['reason'] === 'program-not-executable'
+  return details?.reason === 'agent-command-disabled' || details?.reason === 'program-not-executable'
 }
 
 /** Ends the wait if `cloud-init` is not installed in the guest, or if the agent may not run it. */
 function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
   const hint = prose`To wait over SSH: ${homelab`proxmox vm ssh ${guest.vmid} -- sudo cloud-init status --wait`}`
   if (isAgentRestricted(why)) return {...why, hint}
-  return why.details?.['reason'] === 'no-such-program'
+  return why.details?.reason === 'no-such-program'
     ? {
         state: 'impossible',
         seen: 'cloud-init is not installed in the guest, or SELinux hides it from the agent',

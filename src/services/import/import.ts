@@ -99,7 +99,7 @@ const IMPORTS: GuestKind<CheckedImport> = {
 
 /** Replaces the hints of `vm create`, which assume that the user chose the name and the addresses. */
 function withImportHint(failed: Failure, {name, source, vm}: VmImportRequest): Failure {
-  if (failed.details?.['reason'] === 'address-taken') {
+  if (failed.details?.reason === 'address-taken') {
     const hint = 'The VM may have been imported before. For a second copy with new MAC addresses, add --unique'
     return {...failed, hint}
   }

@@ -147,7 +147,7 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
 
 function isTemporary(cause: Failure): boolean {
   // A missing privilege can be granted, but no privilege allows a setting that is reserved for root@pam.
-  if (cause.details?.['reason'] === 'root-only') return false
+  if (cause.details?.reason === 'root-only') return false
   return isOutcomeUnknown(cause) || ['conflict', 'locked', 'no-quorum', 'permission'].includes(cause.kind)
 }
 

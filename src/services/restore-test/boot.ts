@@ -132,7 +132,7 @@ export class BootService extends Service {
         const answer = await this.pve.service(AgentService).ping(guest)
         if (answer.isOk()) return ok('guest agent answers')
         wasAsked =
-          !ENVIRONMENT_FAILURES.has(answer.error.kind) || answer.error.details?.['reason'] === 'agent-not-answering'
+          !ENVIRONMENT_FAILURES.has(answer.error.kind) || answer.error.details?.reason === 'agent-not-answering'
         if (answer.error.kind === 'permission') obstacle = answer.error
         return undefined
       },
@@ -185,7 +185,7 @@ export class BootService extends Service {
     const waitOptions = {deadline: awakeTime(this.clock) + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
     if (ended.isOk()) return ended.value.changed ? this.confirmShutdown(vm) : err({message: 'the VM stopped by itself'})
-    const wasIgnored = String(ended.error.details?.['exitStatus']).includes('powerdown failed')
+    const wasIgnored = String(ended.error.details?.exitStatus).includes('powerdown failed')
     return wasIgnored ? ok('ignored') : err({message: `cannot press the power button: ${ended.error.message}`})
   }
 

@@ -16,5 +16,5 @@ export async function pingOriginal(
   const guest: Guest = {...original, node, status: 'running', template: false, tags: []}
   const ping = await pve.service(AgentService).ping(guest)
   if (ping.isOk()) return true
-  return ping.error.details?.['reason'] === 'agent-not-answering' ? false : undefined
+  return ping.error.details?.reason === 'agent-not-answering' ? false : undefined
 }

@@ -184,8 +184,8 @@ export class TestGuests extends Service {
       if (done.isErr()) {
         // The incomplete guest has no tags yet, so a later search by tag would not find it.
         const {details = {}, upid} = done.error
-        if (details['leftBehind'] === true && upid !== undefined && !isVmidTaken(done.error))
-          await this.deleteRemains({type, vmid: Number(details['vmid']), node: String(details['node'])}, upid)
+        if (details.leftBehind === true && upid !== undefined && !isVmidTaken(done.error))
+          await this.deleteRemains({type, vmid: Number(details.vmid), node: String(details.node)}, upid)
         return err(isVmidForbidden(done.error) ? withRangeHint(done.error, vmids) : done.error)
       }
 
@@ -248,7 +248,7 @@ export class TestGuests extends Service {
       .service(PowerService)
       .power('start', guest, {}, this.access.waitOptions())
       .map(() => undefined)
-      .orElse((failed) => (failed.details?.['reason'] === 'wrong-status' ? ok() : err(failed)))
+      .orElse((failed) => (failed.details?.reason === 'wrong-status' ? ok() : err(failed)))
   }
 
   /** Waits for evidence that a started guest has booted. */

@@ -79,7 +79,7 @@ export class ContainerShellService extends Service {
 
     if (session.isOk()) return fail('unreachable', `${what} closed before the command ended`)
     const {error} = session
-    return err(error.details?.['reason'] === 'ticket-refused' ? {...error, kind: 'not-supported'} : error)
+    return err(error.details?.reason === 'ticket-refused' ? {...error, kind: 'not-supported'} : error)
   }
 }
 

@@ -90,7 +90,7 @@ export class SnapshotRollbackService extends Service {
           apply: (options) =>
             retryIfLocked(
               () => this.#rollback({guest, status, snapshot, run}, options),
-              (failed) => isGuestLockTimeout(failed) && failed.details?.['rolledBack'] !== true,
+              (failed) => isGuestLockTimeout(failed) && failed.details?.rolledBack !== true,
             ),
         }),
       )

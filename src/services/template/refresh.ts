@@ -114,7 +114,7 @@ export class TemplateRefreshService extends Service {
         )
         return read.flatMap((result) =>
           result.ok &&
-          (names.length > 0 || result.value.read.isOk() || result.value.read.error.details?.['reason'] !== NOT_OURS)
+          (names.length > 0 || result.value.read.isOk() || result.value.read.error.details?.reason !== NOT_OURS)
             ? [result.value]
             : [],
         )

@@ -27,14 +27,14 @@ export function notTestable(failed: Failure): Failure {
 /** True if the failure of a restore test says nothing about the backup. */
 export function isNotTestable(failed: Failure): boolean {
   return (
-    ENVIRONMENT_FAILURES.has(failed.kind) || failed.details?.['reason'] === NOT_TESTABLE || isUnreachableFailure(failed)
+    ENVIRONMENT_FAILURES.has(failed.kind) || failed.details?.reason === NOT_TESTABLE || isUnreachableFailure(failed)
   )
 }
 
 /** A failure after the start of the restored service leaves it `unconfirmed`, unless the backup is at fault. */
 export function verdictOfFailure(failed: Failure): Exclude<TestResult, 'booted'> {
   if (!isNotTestable(failed)) return 'failed'
-  const hasStarted = ['boot', 'check'].includes(String(failed.details?.['phase']))
+  const hasStarted = ['boot', 'check'].includes(String(failed.details?.phase))
   return hasStarted && !isUnreachableFailure(failed) ? 'unconfirmed' : 'skipped'
 }
 

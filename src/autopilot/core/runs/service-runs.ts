@@ -281,7 +281,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     const {name} = target
     let started = state.startStep(run, name, options.parent)
     if (started.isErr() && options.waitsForLock === true) {
-      options.onPhase?.(`${name}: waiting for run ${String(started.error.details?.['run'])}`)
+      options.onPhase?.(`${name}: waiting for run ${String(started.error.details?.run)}`)
       while (started.isErr()) {
         await timing.sleep(LOCK_POLL_MS, options.signal)
         if (options.signal.aborted) return err(this.interrupted(name, started.error))
@@ -295,7 +295,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       const isNew = state.step(run, name)?.state === 'planned'
       // Record that the step could not start, with two exceptions. A partly finished step must stay resumable. And if
       // another process is executing this same run, that process records the result.
-      if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
+      if (isNew && details?.run !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
 
@@ -384,8 +384,8 @@ function withFailure(
   const text = (key: keyof FailureDetails): string | undefined =>
     typeof details[key] === 'string' ? details[key] : undefined
   const cause = {reason: details.reason, node: details.node, storage: details.storage, dependency: text('dependency')}
-  const mayBeStale = kind === 'locked' && details['heldBy'] === undefined
-  const lockedVmid = mayBeStale ? details['vmid'] : undefined
+  const mayBeStale = kind === 'locked' && details.heldBy === undefined
+  const lockedVmid = mayBeStale ? details.vmid : undefined
   return defined({
     ...progress,
     kind,

@@ -89,7 +89,7 @@ export function sharedDestination({destination: {name}, service}: BackupTarget, 
 }
 
 export function isSharedDestination({details}: Failure): boolean {
-  return details?.['reason'] === SHARED_DESTINATION
+  return details?.reason === SHARED_DESTINATION
 }
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
@@ -140,7 +140,7 @@ export const NO_STORAGE = 'no-storage'
 export const UNSCHEDULED = 'not in any enabled backup job, and the config file names no storage'
 
 export function lacksStorage({details}: Failure): boolean {
-  return details?.['reason'] === NO_STORAGE
+  return details?.reason === NO_STORAGE
 }
 
 /** The hint for a Proxmox storage that the config file describes, but the cluster lacks. */

@@ -15,7 +15,7 @@ export function findVmProblem(
   return inSession({esxi}, () => findVm(esxi, settings)).match(
     ({isRunning, power}) => (isRunning ? undefined : `the VM is ${power === 'suspended' ? power : 'powered off'}`),
     ({details, kind, message}) => {
-      const isDown = kind === 'unreachable' || (kind === 'not-found' && details?.['invalid'] === undefined)
+      const isDown = kind === 'unreachable' || (kind === 'not-found' && details?.invalid === undefined)
       return isDown ? message : CANNOT_CHECK + message
     },
   )

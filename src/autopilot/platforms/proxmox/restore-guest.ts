@@ -77,7 +77,7 @@ export function planGuestRestore(
 /** Replaces the hint of a refusal that advises flags of `proxmox backup restore`, which the autopilot lacks. */
 export function withOwnFlags<F extends Failure>(failed: F): F {
   // The hint of a restore that has begun says how to get the previous state back.
-  if (failed.details?.['safetyCopy'] !== undefined || !needsOtherFlags(failed)) return failed
+  if (failed.details?.safetyCopy !== undefined || !needsOtherFlags(failed)) return failed
   return {
     ...failed,
     hint: sentences(
@@ -93,8 +93,8 @@ function needsOtherFlags({details = {}, hint, kind}: Failure): boolean {
   if (kind === 'vmid-conflict') return true
   // With a VMID, the guest was restored under another name, and the hint renames it.
   if (kind === 'already-exists') return details.names !== undefined && details.vmid === undefined
-  if (kind === 'no-capacity') return details.rejected !== undefined || details['field'] === 'vmids'
-  return details['reason'] === 'address-taken' || details['reason'] === 'storage-not-on-node'
+  if (kind === 'no-capacity') return details.rejected !== undefined || details.field === 'vmids'
+  return details.reason === 'address-taken' || details.reason === 'storage-not-on-node'
 }
 
 /**

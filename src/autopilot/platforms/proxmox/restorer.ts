@@ -56,7 +56,7 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
     if (needsOvercommit(failed)) return {...failed, hint: overcommitHint(service, request)}
 
     // A deployed autopilot does not see the tests that ran on the user's machine.
-    if (failed.details?.['reason'] === 'no-independent-safety-copy' && (await isDeployed(autopilot))) {
+    if (failed.details?.reason === 'no-independent-safety-copy' && (await isDeployed(autopilot))) {
       const test = prose`If this is the newest backup, test it first: ${homelab`autopilot backup test ${service.name} --full`}`
       return {
         ...failed,
@@ -64,9 +64,9 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
       }
     }
 
-    const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
+    const enabled = failed.details?.reason === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
-    const settings = settingNames((failed.details?.['settings'] ?? []) as string[])
+    const settings = settingNames((failed.details?.settings ?? []) as string[])
     const whyRootIsDenied = enabled.error.message
     const message = `only root can restore ${settings}, and ${whyRootIsDenied}`
     return {...failed, ...enabled.error, message, details: {...failed.details, ...enabled.error.details}}

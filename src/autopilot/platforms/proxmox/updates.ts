@@ -122,7 +122,7 @@ export class GuestUpdates extends Service implements Updater {
         .mapErr((failed) => ({
           ...failed,
           message: `${service.name} was not updated, because its snapshot failed: ${failed.message}`,
-          ...(failed.details?.['reason'] === 'storage-feature' && {
+          ...(failed.details?.reason === 'storage-feature' && {
             hint: prose`${failed.hint}. To update without a rollback point, set update.snapshot to false`,
           }),
         }))

@@ -211,7 +211,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           // updates.
           const newlyInstalled = applied.match(
             (outcome) => outcome.updates ?? updates,
-            ({details}) => (details?.['updates'] ?? []) as readonly AvailableUpdate[],
+            ({details}) => (details?.updates ?? []) as readonly AvailableUpdate[],
           )
           const change = {
             installed: [...installed, ...newlyInstalled],

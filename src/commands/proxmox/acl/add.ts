@@ -41,7 +41,7 @@ export default class AclAdd extends GrantCommand {
     const {subject: id, type} = grant
     const grants = await this.use(GrantService)
     const added = await grants.planAdd(grant)
-    const isUnknownUser = added.isErr() && type === 'user' && added.error.details?.['user'] === id
+    const isUnknownUser = added.isErr() && type === 'user' && added.error.details?.user === id
     if (!isUnknownUser) return this.unwrap(added)
     if (!flags['create-user']) {
       const {error} = added

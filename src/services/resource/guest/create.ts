@@ -105,7 +105,7 @@ export function waitsForOthers(cause: Failure, needs: unknown, {changes}: PlanCo
     return words.has(id) || words.has(String(document['name']))
   }
   // A container template that does not exist yet is mistaken for a template file, which cannot have linked clones.
-  const isMissing = MISSING.has(cause.kind) || cause.details?.['field'] === 'linked'
+  const isMissing = MISSING.has(cause.kind) || cause.details?.field === 'linked'
   return isMissing && changes.some(isNeeded)
 }
 

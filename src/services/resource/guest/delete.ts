@@ -135,7 +135,7 @@ function requireSameName(config: Config, {desired, id}: Change, {undoOf}: PlanCo
 
 /** True if only linked clones prevent the deletion of a template, and the same run deletes them first. */
 function isDeletedWithClones({details}: Failure, {changes}: PlanContext): boolean {
-  const clones = details?.['linkedClones']
+  const clones = details?.linkedClones
   const isDeleted = (vmid: number) =>
     changes.some(({action, id, kind}) => action === 'delete' && ['lxc', 'vm'].includes(kind) && id === String(vmid))
   return clones?.every(({vmid}) => isDeleted(vmid)) === true

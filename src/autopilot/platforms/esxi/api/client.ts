@@ -65,7 +65,7 @@ export class Esxi {
         .soap(call, cookie, signal)
         .map(({reply}) => reply.find('returnval'))
         .mapErr((failed) =>
-          failed.kind === 'unreachable' && failed.details?.['isSent'] === true
+          failed.kind === 'unreachable' && failed.details?.isSent === true
             ? failure('outcome-unknown', `${this.name} did not answer the request to ${call.action}`)
             : failed,
         ),

@@ -142,7 +142,7 @@ export function localizedFailure(action: string, error: XmlNode | undefined): Fa
 }
 
 export function isFault({details}: Failure, fault: string): boolean {
-  return details?.['fault'] === fault
+  return details?.fault === fault
 }
 
 /** True if an operation failed because the ESXi host's license does not allow it. */

@@ -69,7 +69,7 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
 
 /** True if the ESXi host could not read an uploaded virtual disk, which means that the backup is faulty. */
 function isBadDisk({details, kind}: Failure): boolean {
-  return kind === 'task-failed' && details?.['fault'] !== undefined
+  return kind === 'task-failed' && details?.fault !== undefined
 }
 
 /**

@@ -178,8 +178,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return this.#session.pve()
   }
 
-  protected pveOf(connection: Connection): Pve {
-    return this.#session.pveOf(connection)
+  protected createPve(connection: Connection): Pve {
+    return this.#session.createPve(connection)
   }
 
   async use<S>(service: new (pve: Pve) => S): Promise<S> {
@@ -403,7 +403,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   async runAsPart(part: ContextPart): Promise<Output> {
     this.#session.part = part
     this.hints = new Hints(this.runtime.platform, part.context.name)
-    return this.#printer.outputOf(await this.run())
+    return this.#printer.buildOutput(await this.run())
   }
 
   /** Returns undefined without `--all-contexts`. */

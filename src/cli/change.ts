@@ -4,7 +4,7 @@ import {nativeScript, type NativeLine} from '../domain/guest/native-command.js'
 import {formatDuration} from '../domain/time/duration.js'
 import {fanOut, successfulValues, targetResult, type TargetResult} from '../services/operation/fan-out.js'
 import type {BaseCommand} from './base-command.js'
-import {failedText, resultsOf, showResults, type Results} from './output/results.js'
+import {failedText, summarizeResults, showResults, type Results} from './output/results.js'
 import {withWorkDone} from './work-done.js'
 import {withWorkLog} from '../repositories/work-log.js'
 
@@ -351,7 +351,7 @@ class Change<T, P extends object, D extends TaskResult> {
   private async report(results: readonly TargetResult<D>[]): Promise<Results<D>> {
     const {change, command, flags, text} = this
     const requested = change.targets.length
-    const document = resultsOf(results, requested)
+    const document = summarizeResults(results, requested)
     const done = successfulValues(results)
     const detached = flags.wait === false ? detachedTasks(done) : []
     command.progress.stop()

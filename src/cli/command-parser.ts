@@ -112,7 +112,7 @@ export class CommandParser {
     )
     if (ignoredYes !== undefined) removeYes(parsed)
     settleFlags(parsed.flags, allFlags)
-    const flags = commonFlagsOf(parsed)
+    const flags = pickCommonFlags(parsed)
     if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {
       this.command.fail('usage', `--json cannot be used with --output ${flags.output}`, {hint: 'omit one of them'})
     }
@@ -166,7 +166,7 @@ export class CommandParser {
       throw complete
     const typed =
       complete instanceof Error ? await parse(withoutRequired(input as object) as typeof input, argv) : complete
-    this.flags ??= commonFlagsOf(typed)
+    this.flags ??= pickCommonFlags(typed)
     const own = await this.hooks.questions(typed)
     if (!(complete instanceof Error) && own.length === 0) return complete
     const {askMissing} = await import('./ask-missing.js')
@@ -200,8 +200,8 @@ export class CommandParser {
   }
 
   async #usageFailure(error: unknown): Promise<Failure> {
-    const {failureOf} = await import('./usage-errors.js')
-    return failureOf(error, this.#commandLine())
+    const {failureFromError} = await import('./usage-errors.js')
+    return failureFromError(error, this.#commandLine())
   }
 
   #commandLine(): CommandLine {
@@ -224,6 +224,6 @@ export class CommandParser {
 }
 
 /** Every command inherits the global flags, which the generic signature of oclif's `parse` cannot express. */
-function commonFlagsOf({flags}: Typed): CommonFlags {
+function pickCommonFlags({flags}: Typed): CommonFlags {
   return flags as CommonFlags
 }

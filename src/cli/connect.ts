@@ -18,7 +18,7 @@ import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
 import type {EndpointCache} from '../proxmox/endpoint-memory.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
-import {proxyOf, type Credentials, type Trust} from '../proxmox/settings.js'
+import {readProxySettings, type Credentials, type Trust} from '../proxmox/settings.js'
 import type {OnSlowResponse} from '../proxmox/slow-answer.js'
 import type {StorageWatch} from '../proxmox/storage-watch.js'
 import {systemCas} from '../proxmox/tls.js'
@@ -92,21 +92,21 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
     return failAsync('config-invalid', `context "${context.name}" has no endpoints`, {hint: 'add the URL of a node'})
   }
 
-  return new ResultAsync(Promise.resolve(trustOf(context.trust)))
-    .andThen((trust) => credentialsOf(context, caller).map((credentials) => ({credentials, trust})))
+  return new ResultAsync(Promise.resolve(loadTrust(context.trust)))
+    .andThen((trust) => loadCredentials(context, caller).map((credentials) => ({credentials, trust})))
     .map(({credentials, trust}) => {
       const {aroundWrite, debug, onAnswer, onSlowAnswer, runtime, signal, environment} = caller
       return openConnection(
         {
           endpoints: context.endpoints,
-          proxy: proxyOf(runtime.env),
+          proxy: readProxySettings(runtime.env),
           trust,
           ...(credentials !== undefined && {credentials}),
         },
         {
           aroundWrite,
           clock: timingOf(runtime),
-          endpointMemory: endpointCacheOf(context, environment),
+          endpointMemory: openEndpointCache(context, environment),
           onAnswer,
           onSlowAnswer,
           otp: askSecondFactor(caller.prompt),
@@ -119,8 +119,8 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
     })
 }
 
-function endpointCacheOf(context: ContextSettings, environment: AppEnvironment): EndpointCache {
-  return endpointCacheFile(path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.json`), {
+function openEndpointCache(context: ContextSettings, environment: AppEnvironment): EndpointCache {
+  return endpointCacheFile(path.join(stateFolder(environment), 'endpoints', `${cacheKey(context)}.json`), {
     isTrusted: (file) => guardFile(file, environment.uid).length === 0,
     unique: () => environment.unique(),
   })
@@ -136,7 +136,7 @@ export function pinFallback(
   environment: AppEnvironment,
 ): void {
   if (context.trust.kind !== 'pin') return
-  const cache = endpointCacheOf(context, environment)
+  const cache = openEndpointCache(context, environment)
   const known = cache.load() ?? {anchor: context.trust.fingerprint, nodes: {}, pins: {}, failed: {}}
   const nodes = {...known.nodes}
   for (const [name, node] of Object.entries(nodes))
@@ -145,7 +145,7 @@ export function pinFallback(
 }
 
 /** File name for the saved state of a connection. Includes endpoints, trust and user, so that the state is never used for another cluster. */
-function keyOf({endpoints, name, trust}: ContextSettings, username?: string): string {
+function cacheKey({endpoints, name, trust}: ContextSettings, username?: string): string {
   const key = createHash('sha256')
     .update(JSON.stringify([endpoints, trust, ...(username === undefined ? [] : [username])]))
     .digest('hex')
@@ -153,7 +153,7 @@ function keyOf({endpoints, name, trust}: ContextSettings, username?: string): st
   return `${fileNameOf(name)}-${key}`
 }
 
-function trustOf(trust: TrustSetting): Result<Trust, Failure> {
+function loadTrust(trust: TrustSetting): Result<Trust, Failure> {
   if (trust.kind !== 'ca') return ok(trust)
   try {
     return decodeText(fs.readFileSync(trust.file), `CA file ${trust.file}`)
@@ -177,7 +177,7 @@ export function trustedCas(trust: TrustSetting): Buffer | undefined {
   return pem === undefined ? undefined : Buffer.from(pem)
 }
 
-function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Credentials | undefined, Failure> {
+function loadCredentials(context: ContextSettings, caller: Caller): ResultAsync<Credentials | undefined, Failure> {
   const {login} = context
   if (login === undefined) {
     if (context.name === ENVIRONMENT_CONTEXT) {
@@ -220,13 +220,13 @@ export async function saveTicket(
 ): Promise<void> {
   const ticket = await connection.ticket()
   if (context.login?.kind !== 'password' || ticket === undefined) return
-  const saved = await savedTicketOf(context, context.login.username, environment)
+  const saved = await openSavedTicket(context, context.login.username, environment)
   saved.save(ticket, runtime.now())
 }
 
-async function savedTicketOf(context: ContextSettings, username: string, environment: AppEnvironment) {
+async function openSavedTicket(context: ContextSettings, username: string, environment: AppEnvironment) {
   const {SavedTicket} = await import('../config/saved-ticket.js')
-  return new SavedTicket(keyOf(context, username), environment)
+  return new SavedTicket(cacheKey(context, username), environment)
 }
 
 /** A typed password is not stored, only its ticket. */
@@ -235,7 +235,7 @@ async function withSavedTicket(
   username: string,
   {prompt, runtime, environment, isOneOfSeveral}: Caller,
 ): Promise<Result<Credentials, Failure>> {
-  const saved = await savedTicketOf(context, username, environment)
+  const saved = await openSavedTicket(context, username, environment)
   const known = saved.load(runtime.now())
   if (known === undefined && isOneOfSeveral === true) {
     return fail('authentication', `the password of ${username} is needed`, {

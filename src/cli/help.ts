@@ -7,7 +7,7 @@ import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapHelp} from './output/wrap.js'
 import {misplacedFlag} from './remote-command.js'
-import {resultFieldsOf} from './result-fields.js'
+import {listResultFields} from './result-fields.js'
 
 const SHORT_HELP_LINES = 40
 
@@ -202,7 +202,7 @@ export class CommandPage extends CommandHelp {
 
   private jsonFields(): string | undefined {
     const {flags} = this.command
-    const fields = resultFieldsOf({...this.command, id: this.canonicalId})
+    const fields = listResultFields({...this.command, id: this.canonicalId})
     if (fields.length === 0) return undefined
     const isChange = 'dry-run' in flags
     const hasSeveralTargets = isChange && ('count' in flags || 'selector' in flags)

@@ -54,7 +54,7 @@ export class Printer {
     if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime)))
       for (const failed of this.resultErrors) await this.command.printError(failed)
     const {stdout} = this.command.runtime
-    const {value, view} = this.outputOf(result)
+    const {value, view} = this.buildOutput(result)
     const output = await this.command.unwrap(render(value, view, this.renderOptions()))
     if (output !== '') stdout.write(output)
     const rows = (this.view.rows ?? result) as unknown
@@ -66,7 +66,7 @@ export class Printer {
     if (flags?.['dry-run'] && !flags['print-native']) this.command.remark('dry run: nothing was changed')
   }
 
-  outputOf(result: object): Output {
+  buildOutput(result: object): Output {
     const {hints} = this.command
     const value = hints.inFields(result)
     const {footer, headline, rows, text} = this.view

@@ -12,7 +12,7 @@ export interface CommandWithFields {
  * Returns the top-level JSON fields of a list, show or create command, sorted; empty for other commands.
  * `scripts/docs/result-fields.mjs` generates them from the result types.
  */
-export function resultFieldsOf({id, resultFields}: CommandWithFields): readonly string[] {
+export function listResultFields({id, resultFields}: CommandWithFields): readonly string[] {
   const byCommand: Readonly<Record<string, readonly string[]>> = generated
   return (resultFields ?? byCommand[id] ?? []).toSorted()
 }

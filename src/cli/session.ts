@@ -97,11 +97,11 @@ export class Session {
 
   async pve(): Promise<Pve> {
     const {jumpProbe} = this.hooks
-    this.#pve ??= this.connection().then((connection) => this.pveOf(connection, {...externalNetwork, jumpProbe}))
+    this.#pve ??= this.connection().then((connection) => this.createPve(connection, {...externalNetwork, jumpProbe}))
     return this.#pve
   }
 
-  pveOf(connection: Connection, network = externalNetwork): Pve {
+  createPve(connection: Connection, network = externalNetwork): Pve {
     return new Pve(connection, timingOf(this.command.runtime), {
       ...network,
       allowsRealHosts: allowsRealHosts(this.command.runtime.env),

@@ -6,7 +6,7 @@ import {listFlags} from './flags.js'
 import {globalFlags} from './global-flags.js'
 import {compareCharts, figureLines, type ChartStyle, type Figure, type Point} from './output/chart.js'
 import {asPercent} from './output/human.js'
-import {exitCodeOfResults, resultsOf, targetErrors, type Results} from './output/results.js'
+import {exitCodeOfResults, summarizeResults, targetErrors, type Results} from './output/results.js'
 import {isAsciiOnly} from './output/sparkline.js'
 
 import type {Result} from 'neverthrow'
@@ -100,7 +100,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     for (const failed of targetErrors(done)) await this.printError(failed)
     // The chart column finds its rows by identity, so the output must have no reason to copy them.
     const printed = withWholeSeconds(rows)
-    return this.present<Results<S>, S>(resultsOf(done, targets.length), {
+    return this.present<Results<S>, S>(summarizeResults(done, targets.length), {
       columns: span === undefined ? columns : [...columns, cpuColumn(printed, style)],
       rows: printed,
       ...(targets.length === 0 && {empty: source.empty}),

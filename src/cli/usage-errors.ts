@@ -147,16 +147,16 @@ interface OclifError extends Error {
   flags?: string[]
 }
 
-export function failureOf(error: unknown, line: CommandLine): Failure {
+export function failureFromError(error: unknown, line: CommandLine): Failure {
   if (error instanceof CommandError) return error.failure
   if (!(error instanceof Error)) return unexpected(String(error))
   // The user pressed Ctrl-C at a prompt.
   if (error.name === 'ExitPromptError' || error.name === 'AbortPromptError') return failure('interrupted', 'cancelled')
-  return usageFailureOf(error, line) ?? unexpected(error.message)
+  return failureFromParser(error, line) ?? unexpected(error.message)
 }
 
 /** Converts errors of oclif's parser. Its own messages are not used, because they can contain secrets. */
-function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefined {
+function failureFromParser(error: OclifError, line: CommandLine): Failure | undefined {
   const help = prose`see ${homelab`${line.command} --help`}`
   const text = plainMessage(error.message)
   switch (error.constructor.name) {

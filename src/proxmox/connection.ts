@@ -131,13 +131,13 @@ export function resumeSession(
       proxy,
       trust,
       ...(maxConnections !== undefined && {maxConnections}),
-      ...(login !== undefined && {credentials: credentialsOf(login)}),
+      ...(login !== undefined && {credentials: sessionCredentials(login)}),
     },
     {...deps, endpointMemory: {load: () => learned, save: () => {}}},
   )
 }
 
-function credentialsOf({kind, name, secret}: NonNullable<Session['login']>): Credentials {
+function sessionCredentials({kind, name, secret}: NonNullable<Session['login']>): Credentials {
   return kind === 'token'
     ? {kind, id: name, secret: new Secret(secret)}
     : {kind, username: name, password: new Secret(secret)}

@@ -3,7 +3,7 @@ import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprin
 import type {Clock} from '../domain/time/clock.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 import type {ConnectionSettings} from './settings.js'
-import {addressOf, type EndpointTrust} from './tls.js'
+import {hostAndPort, type EndpointTrust} from './tls.js'
 
 /** How long a failed endpoint stays at the end of the list, in ms. After that, the configured order applies again. */
 const TRY_AGAIN_MS = 5 * 60_000
@@ -80,7 +80,7 @@ export class EndpointList {
   }
 
   /** How to verify the certificate at this address before anything is sent. */
-  trustOf(url: string): EndpointTrust {
+  requiredTrust(url: string): EndpointTrust {
     const index = this.#configured.findIndex((endpoint) => endpoint.url === url)
     const own = this.#configured[index]?.pin
     if (own !== undefined) return {kind: 'pin', fingerprint: own}
@@ -119,7 +119,7 @@ export class EndpointList {
     delete this.#failed[url]
     for (const failed of failedBefore) this.#failed[failed] = this.clock.now()
     // From now on, only this fingerprint is accepted for the endpoint, and no longer those of other nodes.
-    if (fingerprint !== undefined && this.trustOf(url).kind === 'any-of') this.#pins[url] = fingerprint
+    if (fingerprint !== undefined && this.requiredTrust(url).kind === 'any-of') this.#pins[url] = fingerprint
     this.#save()
   }
 
@@ -130,7 +130,7 @@ export class EndpointList {
 
   /** Learns the addresses from a response to `GET /cluster/status`. The response lists all members, so other nodes are forgotten. */
   harvestStatus(data: unknown, via: string): void {
-    const through = addressOf(via)
+    const through = hostAndPort(via)
     this.#keepOnly(rows(data).flatMap(({name, type}) => (type === 'node' && typeof name === 'string' ? [name] : [])))
     for (const row of rows(data)) {
       if (row.type !== 'node' || typeof row.name !== 'string' || typeof row.ip !== 'string') continue
@@ -188,7 +188,7 @@ export class EndpointList {
     const nodes = Object.values(this.#nodes)
     const configured = new Set(this.#configured.map((endpoint) => endpoint.url))
     const pins = this.#configured
-      .map((endpoint) => this.trustOf(endpoint.url))
+      .map((endpoint) => this.requiredTrust(endpoint.url))
       .map((trust) => (trust.kind === 'pin' ? trust.fingerprint : ''))
     return nodes.flatMap(({endpoint, fingerprint}) => {
       if (endpoint === undefined || fingerprint === undefined || configured.has(endpoint)) return []
@@ -205,7 +205,7 @@ export class EndpointList {
   }
 
   #info(url: string): EndpointInfo {
-    const trust = this.trustOf(url)
+    const trust = this.requiredTrust(url)
     const fingerprint = trust.kind === 'pin' ? trust.fingerprint : undefined
     const node =
       Object.entries(this.#nodes).find(([, known]) => known.endpoint === url)?.[0] ??

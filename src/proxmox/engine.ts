@@ -212,7 +212,7 @@ export class Engine {
     if ('problem' in outcome) {
       const problem = this.#exchangeProblem(outcome.problem)
       this.#debug(call, endpoint, problem, undefined, tookMs)
-      const attempts = problem.kind === 'not-connected' ? [attemptOf(endpoint, problem)] : []
+      const attempts = problem.kind === 'not-connected' ? [failedAttempt(endpoint, problem)] : []
       throw this.#error({...problem, ...(attempts.length > 0 && {attempts})}, call, endpoint)
     }
 
@@ -338,7 +338,7 @@ export class Engine {
       )
       if (problem?.kind === 'not-connected') {
         this.endpoints.lost(endpoint)
-        attempts.push(attemptOf(endpoint, problem))
+        attempts.push(failedAttempt(endpoint, problem))
         continue
       }
 
@@ -402,7 +402,7 @@ export class Engine {
   }
 
   #dialTo(endpoint: string): Dial {
-    return (signal) => this.#dialer.dial(endpoint, this.endpoints.trustOf(endpoint), signal)
+    return (signal) => this.#dialer.dial(endpoint, this.endpoints.requiredTrust(endpoint), signal)
   }
 
   #http(endpoint: string): HttpEndpoint {
@@ -458,12 +458,12 @@ export class Engine {
 
   /** Creates a RequestError with all secrets redacted, because a server may quote parameters in its message. */
   #error(problem: RequestProblem, call: Call, endpoint: string | undefined): RequestError {
-    const secrets = this.#secretsOf(call)
+    const secrets = this.#secretsToRedact(call)
     const path = redact(call.path, secrets)
     return new RequestError(redactProblem(problem, secrets), {method: call.method, path, endpoint})
   }
 
-  #secretsOf(call: Call): string[] {
+  #secretsToRedact(call: Call): string[] {
     const values = Object.entries(call.params ?? {})
       .filter(([name, value]) => value !== undefined && value !== null && isSecretParameter(name, String(value)))
       .flatMap(([, value]) => (Array.isArray(value) ? value.map(String) : [String(value)]))
@@ -485,7 +485,7 @@ export class Engine {
       .map(([name, value]) => `${name}=${isSecretParameter(name, String(value)) ? REDACTED : String(value)}`)
     const outcome = problem === 'ok' ? `${reply?.status} ${reply?.reason}`.trim() : problemLabel(problem)
     const line = `${call.method.toUpperCase()} ${call.path}${params.length > 0 ? ` {${params.join(', ')}}` : ''} -> ${outcome}, ${Math.round(tookMs)} ms, ${endpoint}`
-    onDebug(redact(line, this.#secretsOf(call)))
+    onDebug(redact(line, this.#secretsToRedact(call)))
   }
 }
 
@@ -494,7 +494,7 @@ function asProblem(problem: ExchangeProblem | RequestProblem): RequestProblem {
   return problem.kind === 'not-connected' ? {attempts: [], ...problem} : problem
 }
 
-function attemptOf(endpoint: string, {code, proxyError, reason}: NotConnected): Attempt {
+function failedAttempt(endpoint: string, {code, proxyError, reason}: NotConnected): Attempt {
   return {endpoint, reason, ...defined({code, proxyError})}
 }
 

@@ -6,7 +6,7 @@ import {failAsync, failure, type Failure} from '../domain/failure.js'
 import {Dialer} from './dialer.js'
 import {describeReason} from './request-error.js'
 import type {ProxySettings} from './settings.js'
-import {addressOf, DialError} from './tls.js'
+import {hostAndPort, DialError} from './tls.js'
 import {unreachableHint} from './unreachable-hint.js'
 
 /** The certificate of a server that is not trusted yet. */
@@ -56,7 +56,7 @@ async function probe(
   const certificate = socket.getPeerX509Certificate()
   socket.destroy()
   if (certificate === undefined) throw new DialError({kind: 'not-connected', reason: 'tls', code: 'NO_CERTIFICATE'})
-  const hasOurName = tls.checkServerIdentity(addressOf(url).host, certificate.toLegacyObject()) === undefined
+  const hasOurName = tls.checkServerIdentity(hostAndPort(url).host, certificate.toLegacyObject()) === undefined
   return {
     url,
     fingerprint256: certificate.fingerprint256,

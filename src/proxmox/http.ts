@@ -5,7 +5,7 @@ import type {TLSSocket} from 'node:tls'
 import {startTimeout} from '../domain/time/time-limit.js'
 import type {Dial} from './dialer.js'
 import type {RequestProblem} from './request-error.js'
-import {addressOf, DialError, fingerprintOf, isSimulator} from './tls.js'
+import {hostAndPort, DialError, peerFingerprint, isSimulator} from './tls.js'
 
 export interface HttpRequest {
   readonly method: 'DELETE' | 'GET' | 'POST' | 'PUT'
@@ -77,7 +77,7 @@ export class HttpEndpoint {
       const dialing = new AbortController()
       this.#dialing.add(dialing)
       const onReady = (socket: TLSSocket): void => {
-        this.#fingerprint = fingerprintOf(socket)
+        this.#fingerprint = peerFingerprint(socket)
         if (isSimulator(socket)) this.isSimulator = true
         callback(null, socket)
       }
@@ -144,7 +144,7 @@ export class HttpEndpoint {
   }
 
   #exchange(request: HttpRequest, signals: readonly (AbortSignal | undefined)[]): Promise<HttpReply> {
-    const {host, port} = addressOf(this.#endpoint)
+    const {host, port} = hostAndPort(this.#endpoint)
     return new Promise((resolve, reject) => {
       let socket: TLSSocket | undefined
       let writtenBefore = 0
@@ -174,12 +174,13 @@ export class HttpEndpoint {
         finish(() => {
           if (given) reject(new ExchangeError(given))
           else if (error instanceof DialError) reject(new ExchangeError(error.problem))
-          else if (!wasSent()) reject(new ExchangeError({kind: 'not-connected', reason: 'closed', ...codeOf(error)}))
+          else if (!wasSent())
+            reject(new ExchangeError({kind: 'not-connected', reason: 'closed', ...pickErrorCode(error)}))
           else if (error.code?.startsWith('HPE_') && request.method === 'GET') {
             reject(new ExchangeError({kind: 'protocol', status: 0, detail: 'the response is not HTTP'}))
           } else {
             this.#dropIdle()
-            reject(new ExchangeError({kind: 'lost', reason: 'reset', ...codeOf(error)}))
+            reject(new ExchangeError({kind: 'lost', reason: 'reset', ...pickErrorCode(error)}))
           }
         })
 
@@ -227,7 +228,7 @@ export class HttpEndpoint {
         })
         message.on('error', fail)
         message.on('end', () => {
-          finish(() => resolve(replyOf(message, Buffer.concat(chunks), maxAnswerBytes)))
+          finish(() => resolve(decodeReply(message, Buffer.concat(chunks), maxAnswerBytes)))
         })
       })
       // A request can be destroyed without an error, e.g. by our own code. The promise must still settle.
@@ -245,7 +246,7 @@ export class HttpEndpoint {
 }
 
 /** @throws ExchangeError when the body cannot be decompressed */
-async function replyOf(message: IncomingMessage, bytes: Buffer, maxAnswerBytes: number): Promise<HttpReply> {
+async function decodeReply(message: IncomingMessage, bytes: Buffer, maxAnswerBytes: number): Promise<HttpReply> {
   const {headers, statusCode: status = 0, statusMessage: reason = ''} = message
   const head = {status, reason, date: headers.date, retryAfter: headers['retry-after']}
   // Proxmox VE always compresses the journal, even if the request does not accept gzip.
@@ -264,6 +265,6 @@ function tooLarge(status = 0, maxAnswerBytes: number): ExchangeProblem {
   return {kind: 'protocol', status, detail: `the response is larger than ${maxAnswerBytes} bytes`}
 }
 
-function codeOf(error: NodeJS.ErrnoException): {code?: string} {
+function pickErrorCode(error: NodeJS.ErrnoException): {code?: string} {
   return error.code === undefined ? {} : {code: error.code}
 }

@@ -8,7 +8,7 @@ import {lookupOptions, resolveHost} from './lookup.js'
 import {describe, describeReason} from './request-error.js'
 import type {ProxySettings} from './settings.js'
 import {
-  addressOf,
+  hostAndPort,
   connectTls,
   DialError,
   isAddress,
@@ -29,7 +29,7 @@ export async function routeTo(
   {noProxy}: ProxySettings,
   options: ConnectOptions,
 ): Promise<'direct' | 'direct-first' | 'proxy'> {
-  const {host, port} = addressOf(endpoint)
+  const {host, port} = hostAndPort(endpoint)
   const exceptions = ['localhost', ...noProxy.toLowerCase().split(/[\s,]+/)]
   if (exceptions.some((entry) => matches(entry, host, port))) return 'direct'
   // A name that does not resolve here may be known to the proxy.
@@ -96,7 +96,7 @@ function parseProxy(text: string): URL {
 
 async function connectToProxy(proxy: URL, options: ConnectOptions): Promise<net.Socket> {
   if (proxy.protocol === 'https:') return connectTls(proxy.origin, {kind: 'system'}, options)
-  const {host} = addressOf(proxy.origin)
+  const {host} = hostAndPort(proxy.origin)
   const socket = net.connect({host, port: Number(proxy.port || 80), ...lookupOptions(host)})
   await untilReady(socket, 'connect', options, isAddress(host))
   return socket
@@ -109,7 +109,7 @@ function requestTunnel(
   proxy: URL,
   stop: AbortSignal,
 ): Promise<number | undefined> {
-  const target = `${new URL(endpoint).hostname}:${addressOf(endpoint).port}`
+  const target = `${new URL(endpoint).hostname}:${hostAndPort(endpoint).port}`
   const lines = [`CONNECT ${target} HTTP/1.1`, `Host: ${target}`]
   const login = unescape(`${proxy.username}:${proxy.password}`)
   if (login !== ':') lines.push(`Proxy-Authorization: Basic ${Buffer.from(login).toString('base64')}`)

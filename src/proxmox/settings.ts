@@ -37,7 +37,7 @@ export interface ProxySettings {
 }
 
 /** Undefined if no proxy is set. As in curl, the lowercase variables take precedence. */
-export function proxyOf(env: Readonly<Record<string, string | undefined>>): ProxySettings | undefined {
+export function readProxySettings(env: Readonly<Record<string, string | undefined>>): ProxySettings | undefined {
   const url = env['https_proxy'] || env['HTTPS_PROXY']
   return url ? {url, noProxy: env['no_proxy'] || env['NO_PROXY'] || ''} : undefined
 }

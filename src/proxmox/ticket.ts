@@ -51,12 +51,12 @@ export class TicketAuthenticator implements Authenticator {
 
   async headers(method: Method): Promise<Readonly<Record<string, string>>> {
     const {ticket, csrf} = await this.#current()
-    return {cookie: cookieOf(ticket), ...(method !== 'get' && {csrfpreventiontoken: csrf})}
+    return {cookie: ticketCookie(ticket), ...(method !== 'get' && {csrfpreventiontoken: csrf})}
   }
 
   rejected(headers: Readonly<Record<string, string>>): boolean {
     // Discard the ticket only if it is the rejected one. A parallel request may already have renewed it.
-    if (this.#ticket && cookieOf(this.#ticket.ticket) === headers.cookie) this.#ticket = undefined
+    if (this.#ticket && ticketCookie(this.#ticket.ticket) === headers.cookie) this.#ticket = undefined
     return true
   }
 
@@ -106,7 +106,7 @@ export class TicketAuthenticator implements Authenticator {
   async #logIn(): Promise<Ticket> {
     const first = this.#read(await this.#post({password: this.#password}, true))
     if (!first.challenge) return first.ticket
-    const kinds = kindsOf(first.challenge)
+    const kinds = offeredFactors(first.challenge)
     for (let attempt = 1; ; attempt++) {
       const answer = await this.#deps.otp?.({
         username: this.#username,
@@ -152,7 +152,7 @@ export class TicketAuthenticator implements Authenticator {
   }
 }
 
-function cookieOf(ticket: string): string {
+function ticketCookie(ticket: string): string {
   return `PVEAuthCookie=${encodeURIComponent(ticket)}`
 }
 
@@ -170,7 +170,7 @@ function parseChallenge(ticket: string): Record<string, unknown> {
   }
 }
 
-function kindsOf(challenge: Record<string, unknown>): SecondFactorKind[] {
+function offeredFactors(challenge: Record<string, unknown>): SecondFactorKind[] {
   const kinds: SecondFactorKind[] = []
   if (challenge.totp) kinds.push('totp')
   if (Array.isArray(challenge.recovery) && challenge.recovery.length > 0) kinds.push('recovery')

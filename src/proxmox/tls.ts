@@ -41,7 +41,7 @@ export class DialError extends Error {
 export const SLOW_FACTOR = 4
 
 /** Host (IPv6 without its brackets) and port of an endpoint's address. */
-export function addressOf(endpoint: string): {host: string; port: number} {
+export function hostAndPort(endpoint: string): {host: string; port: number} {
   const url = new URL(endpoint)
   return {host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port === '' ? 443 : Number(url.port)}
 }
@@ -63,7 +63,7 @@ export async function connectTls(
   {signal, timeoutMs}: ConnectOptions,
   tunnel?: Socket,
 ): Promise<tls.TLSSocket> {
-  const {host, port} = addressOf(endpoint)
+  const {host, port} = hostAndPort(endpoint)
   const socket = tls.connect({
     host,
     ALPNProtocols: ['http/1.1'],
@@ -182,7 +182,7 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
  * Returns the SHA-256 fingerprint of the server's certificate. `getPeerX509Certificate` is not used, because in Node 20 it
  * returns the certificate only at the first call.
  */
-export function fingerprintOf(socket: tls.TLSSocket): string | undefined {
+export function peerFingerprint(socket: tls.TLSSocket): string | undefined {
   return socket.getPeerCertificate().fingerprint256
 }
 
@@ -192,7 +192,7 @@ export function isSimulator(socket: tls.TLSSocket): boolean {
 }
 
 function checkPin(socket: tls.TLSSocket, trust: EndpointTrust): DialError | undefined {
-  const actual = fingerprintOf(socket) ?? ''
+  const actual = peerFingerprint(socket) ?? ''
   if (trust.kind === 'pin') {
     return actual === trust.fingerprint
       ? undefined

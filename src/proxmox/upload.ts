@@ -76,7 +76,7 @@ class Upload {
     const boundary = `homelab-${randomBytes(16).toString('hex')}`
     this.#request = request
     this.#socket = socket
-    this.#head = Buffer.from(headOf(form, boundary))
+    this.#head = Buffer.from(multipartHead(form, boundary))
     this.#tail = Buffer.from(`\r\n--${boundary}--\r\n`)
     this.#call = https.request(`${endpoint}${path}`, {
       createConnection: () => socket,
@@ -196,7 +196,7 @@ class Upload {
 }
 
 /** Returns the beginning of the form. `Content-Disposition` must be the first header of the part with the file. */
-function headOf({fields, filename}: UploadForm, boundary: string): string {
+function multipartHead({fields, filename}: UploadForm, boundary: string): string {
   const parts = fields.map(
     ([name, value]) => `--${boundary}\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
   )

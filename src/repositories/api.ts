@@ -6,7 +6,7 @@ import type {Connection} from '../proxmox/connection.js'
 import type {Params} from '../proxmox/encode.js'
 import type {Method} from '../proxmox/request-error.js'
 import type {PropertySchema} from '../schema/schema.js'
-import {parameterErrors, reasonOf} from './parameter-errors.js'
+import {parameterErrors, explainProblem} from './parameter-errors.js'
 import {requestFailure} from './reply.js'
 
 export interface ApiPath {
@@ -57,7 +57,7 @@ export class ApiRepository {
     release: string,
   ): ResultAsync<void, Failure> {
     return ResultAsync.fromSafePromise(parameterErrors({release, method, path}, parameters)).andThen((errors) => {
-      const all = Object.entries(errors).map(([name, problem]) => `${name}: ${reasonOf(problem, release)}`)
+      const all = Object.entries(errors).map(([name, problem]) => `${name}: ${explainProblem(problem, release)}`)
       return all.length === 0
         ? okAsync(undefined)
         : failAsync(
@@ -112,7 +112,7 @@ export async function describePath(path: string): Promise<ApiMethodDescription[]
         method,
         parameters: Object.entries(properties)
           .filter(([name]) => !(name in found.pathParams))
-          .map(([name, property]) => ({name, required: property.optional !== 1, values: valuesOf(property)}))
+          .map(([name, property]) => ({name, required: property.optional !== 1, values: describeValues(property)}))
           .sort((a, b) => Number(b.required) - Number(a.required) || a.name.localeCompare(b.name, 'en')),
       },
     ]
@@ -124,7 +124,7 @@ async function newestSchema() {
   return loadSchema(PVE_VERSIONS.at(-1)!)
 }
 
-function valuesOf({enum: choices, format, maximum, minimum, type = 'string'}: PropertySchema): string {
+function describeValues({enum: choices, format, maximum, minimum, type = 'string'}: PropertySchema): string {
   if (choices !== undefined) return `one of: ${choices.join(', ')}`
   if (typeof format === 'object') return `${Object.keys(format).join('=…,')}=…`
 

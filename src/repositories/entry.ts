@@ -14,7 +14,7 @@ import {
 import {failAsync, type Failure} from '../domain/failure.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Method} from '../proxmox/request-error.js'
-import {parameterErrors, parameterType, reasonOf} from './parameter-errors.js'
+import {parameterErrors, parameterType, explainProblem} from './parameter-errors.js'
 import {requestFailure} from './reply.js'
 import {logWrite} from './work-log.js'
 
@@ -120,7 +120,7 @@ export class EntryRepository {
       const isSecret = Object.values(kind.fields).some(({api, type}) => api === name && type === 'secret')
       const printableValue = isSecret ? undefined : parameters[name]
       const value = isId ? id : printableValue
-      const message = invalidValueMessage(field, value, reasonOf(problem, release))
+      const message = invalidValueMessage(field, value, explainProblem(problem, release))
       return failAsync('invalid-parameter', message, {
         ...(isId && kind.example !== '' && {hint: `For example: ${kind.example}`}),
         details: {field, parameter: name, ...(value !== undefined && {value})},

@@ -54,11 +54,11 @@ async function findMethod({method, path, release}: ApiMethod) {
   return loadSchema(schemaVersionFor(release)).match(method.toUpperCase(), path.replaceAll('%2F', '/'))
 }
 
-/** Messages are truncated to this many characters, to keep the regular expressions in `reasonOf` fast. */
+/** Messages are truncated to this many characters, to keep the regular expressions in `explainProblem` fast. */
 const MAX_TEXT = 10_000
 
 /** Simplifies an error message of Proxmox VE to one line. */
-export function reasonOf(problem: string, release: string): string {
+export function explainProblem(problem: string, release: string): string {
   const judge = isDescribed(release) ? `Proxmox VE ${releaseOfVersion(release)}` : 'this version of homelab'
   return problem
     .slice(0, MAX_TEXT)

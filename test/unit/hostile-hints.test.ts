@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {nativeScript} from '../../src/domain/guest/native-command.js'
-import {causeOf} from '../../src/domain/task/cause.js'
+import {explainCause} from '../../src/domain/task/cause.js'
 import {ClusterRepository} from '../../src/repositories/cluster/cluster.js'
 import {classifyError} from '../../src/repositories/failure-rules.js'
 
@@ -27,7 +27,7 @@ describe('suggested commands', () => {
     for (const text of said) {
       const {details, hint = ''} = classifyError(text)!
       const facts = {reason: details.reason, details, upid: 'UPID:', node: 'pve1', taskType: 'qmstart'}
-      const commands = [hint, causeOf(facts)?.next ?? ''].join(' ').replaceAll(/'[^']*'/g, '')
+      const commands = [hint, explainCause(facts)?.next ?? ''].join(' ').replaceAll(/'[^']*'/g, '')
       expect(commands, text).not.to.contain('touch')
     }
   })

@@ -11,7 +11,7 @@ import {parseIp} from '../../src/domain/text/ip-address.js'
 import {RequestError} from '../../src/proxmox/request-error.js'
 import {failureFromRequest} from '../../src/repositories/failure-from-request.js'
 import {classifyError} from '../../src/repositories/failure-rules.js'
-import {reasonOf} from '../../src/repositories/parameter-errors.js'
+import {explainProblem} from '../../src/repositories/parameter-errors.js'
 import {ownerNode} from '../../src/services/create/new-vm.js'
 import {datedName} from '../../src/services/template/replace.js'
 
@@ -90,7 +90,7 @@ describe('hostile text', () => {
   it('a parameter error is parsed in linear time', () => {
     expectLinear((many) => {
       for (const text of [' ', "type check ('a') failed - got '"])
-        expect(reasonOf(`a${many(text)}b`, '9.2')).to.match(/^a/)
+        expect(explainProblem(`a${many(text)}b`, '9.2')).to.match(/^a/)
     })
   })
 

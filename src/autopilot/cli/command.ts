@@ -6,7 +6,7 @@ import {TestFiles} from '../../cli/backup-test/history.js'
 import {BaseCommand} from '../../cli/base-command.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
-import {exitCodeOfResults, failedText, previewsOf, showResults, targetErrors} from '../../cli/output/results.js'
+import {exitCodeOfResults, failedText, markAsPreviews, showResults, targetErrors} from '../../cli/output/results.js'
 import {timingOf} from '../../cli/process/environment.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder} from '../../config/locations.js'
@@ -194,7 +194,7 @@ export abstract class AutopilotCommand extends BaseCommand {
         ? this.clusterContext()
         : clusterContext(this.environment, {file, context: name}, this.globals.context))
       return found.asyncAndThen((cluster) =>
-        this.tryConnection(cluster).map((connection) => ({pve: this.pveOf(connection), ssh: cluster.ssh})),
+        this.tryConnection(cluster).map((connection) => ({pve: this.createPve(connection), ssh: cluster.ssh})),
       )
     }
 
@@ -622,7 +622,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     textOf: (value: T) => Prose,
   ): Promise<object> {
     const planned = await fanOut(services, ({name}) => name, plan, {parallel: 4, signal: this.signal})
-    return this.showAll(previewsOf(planned), services.length, textOf)
+    return this.showAll(markAsPreviews(planned), services.length, textOf)
   }
 
   /** Prints the result for each service, with a separate hint for each failure. */
@@ -672,7 +672,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const context = await this.clusterContext(settings)
     if (context.isErr()) return err(context.error)
     const connected = await this.tryConnection(context.value)
-    return connected.isErr() ? err(connected.error) : ok(this.pveOf(connected.value))
+    return connected.isErr() ? err(connected.error) : ok(this.createPve(connected.value))
   }
 }
 

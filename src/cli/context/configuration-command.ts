@@ -201,7 +201,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   /** Deletes the API token on the server; false for a login with a password. */
   protected async revokeToken(context: ContextSettings): Promise<boolean> {
     if (context.login?.kind !== 'token') return false
-    const access = this.pveOf(await this.connectTo(context)).service(AccessService)
+    const access = this.createPve(await this.connectTo(context)).service(AccessService)
     await this.unwrap(access.deleteToken(context.login.id))
     return true
   }
@@ -210,7 +210,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   protected async checkLogin(context: ContextSettings): Promise<CheckedLogin> {
     const started = this.runtime.now()
     const connection = await this.connectTo(context)
-    const access = this.pveOf(connection).service(AccessService)
+    const access = this.createPve(connection).service(AccessService)
     const {permittedPaths, version} = await this.unwrap(access.check())
     const durationMs = this.runtime.now() - started
     if (permittedPaths === 0) {

@@ -18,7 +18,7 @@ import {deploymentsUsing} from '../../config/deployments.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import {homelab, joinProse, mapText, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {proxyOf} from '../../proxmox/settings.js'
+import {readProxySettings} from '../../proxmox/settings.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {pinFallback, saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
@@ -146,7 +146,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   async #testSaved({login, name}: ContextSettings, {endpoint, trust}: Server): Promise<LoggedIn | undefined> {
     if (login === undefined) return undefined
     const checked = await this.tryConnection(provisionalContext(name, endpoint, trust, login)).andThen((connection) => {
-      const access = this.pveOf(connection).service(AccessService)
+      const access = this.createPve(connection).service(AccessService)
       return access.check().map(({version}) => ({access, connection, version}))
     })
     if (checked.isErr() && UNUSABLE_LOGIN_KINDS.has(checked.error.kind)) {
@@ -185,7 +185,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     const given = await this.unwrap(loginFrom(flags, {prompt, runtime}))
     const context = provisionalContext(name, endpoint, trust, given)
     const connection = await this.connectTo(context)
-    const access = this.pveOf(connection).service(AccessService)
+    const access = this.createPve(connection).service(AccessService)
     const {permittedPaths, version} = await this.unwrap(access.check())
     if (permittedPaths === 0) {
       await this.warning('this login has no permissions; a token with privilege separation needs its own')
@@ -309,7 +309,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
         ...known,
         caFile: caFile === undefined ? undefined : path.resolve(this.runtime.cwd, caFile),
         fingerprint: flags.fingerprint,
-        proxy: proxyOf(this.runtime.env),
+        proxy: readProxySettings(this.runtime.env),
         prompt: this.prompt,
         signal: this.signal,
         show: (lines) =>

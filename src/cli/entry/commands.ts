@@ -23,7 +23,7 @@ import {ifExistsFlag, keepExistingFlag, confirmFlags, dryRunFlag} from '../flags
 import {fieldFlags, ownerFlags} from './flags.js'
 import {ListCommand} from '../list-command.js'
 import {asTime} from '../output/human.js'
-import {headerOf, type Column} from '../output/columns.js'
+import {columnHeader, type Column} from '../output/columns.js'
 import {secretFrom} from '../terminal/secret.js'
 import {LOCKOUT_WARNING, UndoableCommand} from './undoable-command.js'
 
@@ -59,7 +59,7 @@ function columnsOf({fields, isNumbered, isSingle}: EntryKind): readonly Column<E
       return [
         {
           key,
-          ...(/^is[A-Z]/.test(key) && {header: headerOf({key: key.slice(2)}).trim()}),
+          ...(/^is[A-Z]/.test(key) && {header: columnHeader({key: key.slice(2)}).trim()}),
           ...(isText && {isText}),
           ...(key === 'errors' && {isFootnote: true}),
           ...(format !== undefined && {format}),

@@ -5,7 +5,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {PowerService, type PowerPreview, type PowerVerb} from '../../services/guest/power.js'
 import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
-import {changeOf} from '../../services/lookup/guests.js'
+import {guestChange} from '../../services/lookup/guests.js'
 import type {Stage} from '../change.js'
 import {durationFlag, nativeFlag} from '../flags.js'
 import {DEFAULT_TIMEOUT_MS} from '../terminal/wait-options.js'
@@ -106,7 +106,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
   protected override planned(guest: Guest, {changed, status}: PowerPreview): Prose {
     return changed
       ? `would ${verbInProse(this.verb)} ${guestLabel(guest)} on ${guest.node} (${status})`
-      : this.sentence(changeOf(guest, status, false))
+      : this.sentence(guestChange(guest, status, false))
   }
 
   protected override sentence(changed: StartedGuest): Prose {

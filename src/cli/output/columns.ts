@@ -62,7 +62,7 @@ export function fieldAt(row: unknown, path: string): unknown {
 }
 
 /** Derives a heading from a key: `memoryBytes` -> `MEMORY BYTES`, `placement.node` -> `NODE`. */
-export function headerOf<Row>(column: Column<Row>): string {
+export function columnHeader<Row>(column: Column<Row>): string {
   if (column.header !== undefined) return column.header
   const last = column.key.slice(column.key.lastIndexOf('.') + 1)
   return last.replaceAll(/([a-z\d])([A-Z])/g, '$1 $2').toUpperCase()
@@ -127,7 +127,7 @@ function findColumn<Row>(flag: string, name: string, columns: readonly Column<Ro
     columns.find(({key}) => key === name) ?? columns.find(({key}) => key.toLowerCase() === name.toLowerCase())
   if (exact !== undefined) return ok(exact)
   if (desired === '') return err(unknownColumn(flag, name, columns))
-  const heading = (column: Column<Row>) => plainName(headerOf(column))
+  const heading = (column: Column<Row>) => plainName(columnHeader(column))
   const titled = columns.filter((column) => heading(column) === desired)
   const found =
     titled.length > 0

@@ -11,7 +11,7 @@ async function run(text: string): Promise<JqAnswer> {
   const {raw} = await import('jq-wasm/inline')
   // The leading blank keeps a program that starts with a dash from being read as an option.
   const {exitCode, stderr, stdout} = await raw(input, ` ${text}`, isCompact ? ['-r', '-c'] : ['-r'])
-  return exitCode === 0 ? {output: stdout} : {message: messageOf(stderr) || `jq exited with ${exitCode}`}
+  return exitCode === 0 ? {output: stdout} : {message: jqErrorMessage(stderr) || `jq exited with ${exitCode}`}
 }
 
 /** The library trims the output of jq. Marks around the output preserve empty strings and trailing blanks. */
@@ -29,7 +29,7 @@ async function answer(): Promise<JqAnswer> {
 }
 
 /** Returns jq's error on one line, without the markers that point into the line above them. */
-function messageOf(stderr: string): string {
+function jqErrorMessage(stderr: string): string {
   const lines = trimmedLines(stderr.replace(/^jq: error( \(at [^)]*\))?:? /, ''))
   return lines.filter((line) => !/^(jq: \d+ compile errors?|\^+)$/.test(line)).join(' ')
 }

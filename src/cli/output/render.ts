@@ -47,7 +47,7 @@ export async function render<Row>(
   const value = withWholeSeconds(original)
   const viewRows = view.rows === original ? value : withWholeSeconds(view.rows)
   const rows = (viewRows ?? (Array.isArray(value) ? value : [value])) as readonly Row[]
-  const columns = view.columns ?? columnsOf(rows)
+  const columns = view.columns ?? inferColumns(rows)
 
   // Checked for every format, so that a wrong name is also reported when the output is JSON.
   const selected = selectColumns(columns, options.columns, options.wide)
@@ -71,7 +71,7 @@ export async function render<Row>(
       return ok(printableLines(renderCsv(sorted.value, options.columns ? selected.value : columns, options)))
 
     case 'name':
-      return ok(sorted.value.map((row) => `${printable(view.nameOf?.(row) ?? nameOf(row, view.nameKey))}\n`).join(''))
+      return ok(sorted.value.map((row) => `${printable(view.nameOf?.(row) ?? rowName(row, view.nameKey))}\n`).join(''))
 
     case 'table': {
       if (view.text !== undefined) return ok(await renderText(view.text, view, options))
@@ -204,7 +204,7 @@ export function jsonText(value: unknown): string {
 }
 
 /** The value that `-o name` prints for a row: the one that other commands take as their argument. */
-function nameOf(row: unknown, nameKey?: string): string {
+function rowName(row: unknown, nameKey?: string): string {
   if (typeof row !== 'object' || row === null) return String(row)
   for (const key of [...(nameKey === undefined ? [] : [nameKey]), 'name', 'vmid', 'upid', 'id', 'target', 'url']) {
     const value = fieldAt(row, key)
@@ -217,7 +217,7 @@ function nameOf(row: unknown, nameKey?: string): string {
 }
 
 /** Columns from the fields of the rows, with one level of nesting. */
-function columnsOf<Row>(rows: readonly Row[]): Column<Row>[] {
+function inferColumns<Row>(rows: readonly Row[]): Column<Row>[] {
   const keys = new Set<string>()
   for (const row of rows) {
     // Proxmox VE replies to many changes with null.

@@ -17,7 +17,7 @@ export interface Results<T> {
  * Summarizes the outcomes of several targets.
  * @param requested number of targets; missing ones count as skipped
  */
-export function resultsOf<T extends object>(done: readonly TargetResult<T>[], requested: number): Results<T> {
+export function summarizeResults<T extends object>(done: readonly TargetResult<T>[], requested: number): Results<T> {
   const failed = done.filter((result) => !result.ok).length
   return {
     results: done.map((result) =>
@@ -30,7 +30,7 @@ export function resultsOf<T extends object>(done: readonly TargetResult<T>[], re
 }
 
 /** Output of `--dry-run` for several targets. */
-export function previewsOf<P extends object>(
+export function markAsPreviews<P extends object>(
   planned: readonly TargetResult<P>[],
 ): TargetResult<P & {readonly dryRun: true}>[] {
   return planned.map((outcome) => (outcome.ok ? {...outcome, value: {dryRun: true, ...outcome.value}} : outcome))
@@ -55,7 +55,7 @@ export function showResults<T extends object>(
   const {stopped} = command.interruption
   command.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCode)
   command.repeatOnStderr(targetErrors(done))
-  const document = resultsOf(done, requested)
+  const document = summarizeResults(done, requested)
   const rows = row === undefined ? document.results : document.results.map((result) => row(result))
   return command.present<Results<T>, object>({...more, ...document}, {...view, rows})
 }

@@ -1,4 +1,4 @@
-import {fieldAt, headerOf, type Column} from './columns.js'
+import {fieldAt, columnHeader, type Column} from './columns.js'
 import {asTime} from './human.js'
 import {printable, textWidth, truncate} from './text-width.js'
 import {wrapHelp, wrapProse} from './wrap.js'
@@ -33,14 +33,14 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
   if (rows.length === 0) return ''
   const measured = columns.map((column) => {
     const cells = rows.map((row) => cellText(row, column, options.hints))
-    const lines = options.header ? [printable(headerOf(column)), ...cells] : cells
+    const lines = options.header ? [printable(columnHeader(column)), ...cells] : cells
     const right = (column.align ?? guessAlign(rows, column)) === 'right'
     const width = lines.reduce((widest, line) => Math.max(widest, textWidth(line)), 0)
     return {column, lines, right, width}
   })
   const mayMove = options.maxWidth !== undefined && options.mayDrop !== false
   const isTooWide = lineWidth(measured) > (options.maxWidth ?? Infinity)
-  const hasCommand = (column: Column<Row>) => rows.some((row) => cellOf(row, column) instanceof Advice)
+  const hasCommand = (column: Column<Row>) => rows.some((row) => formatCell(row, column) instanceof Advice)
   const below = columns.find((column) => mayMove && column.isFootnote && (isTooWide || hasCommand(column)))
   if (below !== undefined && below !== columns[0]) {
     const others = columns.filter((column) => column !== below)
@@ -62,7 +62,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
   const table = (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
   const hidden = columns.filter((column) => !shown.some((entry) => entry.column === column))
   if (hidden.length === 0 || !options.header || options.hiddenNote === undefined) return table
-  return `${table}${options.hiddenNote(hidden.map((column) => printable(headerOf(column))))}\n`
+  return `${table}${options.hiddenNote(hidden.map((column) => printable(columnHeader(column))))}\n`
 }
 
 /** Names as many hidden columns as fit on a line. It suggests `-o wide`, because only lists have `--wide`. */
@@ -85,7 +85,7 @@ function footnotes<Row>(
 ): string {
   const notes = new Map<string, {text: Prose; names: string[]}>()
   for (const row of rows.filter((candidate) => fieldAt(candidate, column.key) !== undefined)) {
-    const text = mapText(cellOf(row, column, hints), printable)
+    const text = mapText(formatCell(row, column, hints), printable)
     const earlier = notes.get(String(text))?.names ?? []
     notes.set(String(text), {text, names: [...earlier, cellText(row, name)]})
   }
@@ -103,7 +103,7 @@ export function renderFields<Row>(
   maxWidth = Infinity,
 ): string {
   const present = columns.filter((column) => fieldAt(row, column.key) !== undefined)
-  const labels = present.map((column) => printable(sentenceCase(headerOf(column))))
+  const labels = present.map((column) => printable(sentenceCase(columnHeader(column))))
   const width = labels.reduce((widest, label) => Math.max(widest, textWidth(label)), 0)
   return present
     .map((column, i) => {
@@ -118,10 +118,10 @@ export function renderFields<Row>(
 
 /** The text of a field in a table. */
 function cellText<Row>(row: Row, column: Column<Row>, hints?: Hints): string {
-  return printable(String(cellOf(row, column, hints)))
+  return printable(String(formatCell(row, column, hints)))
 }
 
-function cellOf<Row>(row: Row, column: Column<Row>, hints?: Hints): Prose {
+function formatCell<Row>(row: Row, column: Column<Row>, hints?: Hints): Prose {
   const value = fieldAt(row, column.key)
   if (value === undefined || value === null) return '-'
   const text = column.format ? column.format(value, row) : plainText(value)

@@ -30,7 +30,7 @@ export function wrapProse(text: Prose, width: number | undefined): string {
       .join('')
   }
 
-  return linesOf(text)
+  return splitIntoLines(text)
     .flatMap((line) => layOut(line, width))
     .join('\n')
 }
@@ -57,7 +57,7 @@ export function terminalWidth(stream: {
   return stream.isTTY && stream.columns ? stream.columns : undefined
 }
 
-function linesOf(text: Prose): Line[] {
+function splitIntoLines(text: Prose): Line[] {
   const lines: Line[] = [{texts: [''], commands: []}]
   for (const part of partsOf(text)) {
     const {commands, texts} = lines.at(-1)!
@@ -76,7 +76,7 @@ function linesOf(text: Prose): Line[] {
 
 function layOut({commands, texts}: Line, width: number): string[] {
   if (commands.length === 0) return wrapLine(texts[0]!, width, HANGING_INDENT)
-  const indent = indentOf(texts[0]!)
+  const indent = lineIndent(texts[0]!)
   const [lead = '', ...following] = withoutPunctuation(texts)
   const lines = lead === '' ? [] : wrapLine(indent + lead, width, HANGING_INDENT)
   // Below a sentence, a command is indented more than the sentence's own continuation lines.
@@ -115,7 +115,7 @@ function withoutOpenParenthesis(text: string): string {
 /** Quotations, links and paths stay on one line even if they are too long. */
 function wrapLine(line: string, width: number, hangingIndent: string): string[] {
   if (textWidth(line) <= width || PREFORMATTED.test(line)) return [line]
-  const indent = indentOf(line)
+  const indent = lineIndent(line)
   const [first = '', ...rest] = line.match(WORD) ?? []
   const lines = [indent + first]
   for (const word of rest) {
@@ -126,6 +126,6 @@ function wrapLine(line: string, width: number, hangingIndent: string): string[] 
   return lines
 }
 
-function indentOf(line: string): string {
+function lineIndent(line: string): string {
   return ' '.repeat(line.search(/[^ ]|$/))
 }

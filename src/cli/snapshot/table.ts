@@ -1,6 +1,6 @@
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {CURRENT, type Snapshot} from '../../domain/snapshot/snapshot.js'
-import {treeOf, type TreeLine} from '../../domain/snapshot/tree.js'
+import {buildTree, type TreeLine} from '../../domain/snapshot/tree.js'
 import type {GuestSnapshots} from '../../services/snapshot/snapshots.js'
 import {asYes, asTime} from '../output/human.js'
 import {truncate} from '../output/text-width.js'
@@ -52,7 +52,7 @@ export function snapshotRows({guest, set}: GuestSnapshots): SnapshotRow[] {
 export function snapshotTree({guest, set}: GuestSnapshots, ascii: boolean, maxWidth = Infinity): string {
   const heading = `${guestLabel(guest)} on ${guest.node}`
   if (set.snapshots.length === 0) return `${heading}: no snapshots`
-  const lines = treeOf(set).map((line) => ({...line, branch: ascii ? inAscii(line.branch) : line.branch}))
+  const lines = buildTree(set).map((line) => ({...line, branch: ascii ? inAscii(line.branch) : line.branch}))
   const width = Math.max(...lines.map((line) => [...title(line)].length))
   return [
     heading,

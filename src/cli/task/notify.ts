@@ -35,7 +35,7 @@ export function notifyEnvironment(
   done: readonly TargetResult<TaskReport>[],
   platform: NodeJS.Platform,
 ): Record<string, string> {
-  const ranked = done.map((result, index) => ({result, index, outcome: outcomeOf(result)}))
+  const ranked = done.map((result, index) => ({result, index, outcome: notifiedOutcome(result)}))
   const [worst] = [...ranked].sort((a, b) => ORDER.indexOf(b.outcome) - ORDER.indexOf(a.outcome) || a.index - b.index)
   const upid = worst?.result.target ?? ''
   const parts = parseUpid(upid)
@@ -48,8 +48,8 @@ export function notifyEnvironment(
     NODE: parts?.node ?? '',
     TYPE: parts?.type ?? '',
     ID: parts?.id ?? '',
-    EXIT_STATUS: worst === undefined ? '' : exitStatusOf(worst.result),
-    MESSAGE: worst === undefined ? '' : messageOf(worst.result),
+    EXIT_STATUS: worst === undefined ? '' : notifiedExitStatus(worst.result),
+    MESSAGE: worst === undefined ? '' : notifiedMessage(worst.result),
   }
   // NUL is not allowed in an environment; other control characters could disturb a terminal. cmd.exe expands %NAME%
   // before it parses the line, so its operators would let a server's text run commands.
@@ -82,16 +82,16 @@ export async function notify(
   )
 }
 
-function outcomeOf(result: TargetResult<TaskReport>): Outcome {
+function notifiedOutcome(result: TargetResult<TaskReport>): Outcome {
   if (result.ok) return result.value.outcome
   return result.error.kind === 'timeout' ? 'timeout' : 'failed'
 }
 
-function exitStatusOf(result: TargetResult<TaskReport>): string {
+function notifiedExitStatus(result: TargetResult<TaskReport>): string {
   if (result.ok) return result.value.exitStatus
   return result.error.details?.exitStatus ?? ''
 }
 
-function messageOf(result: TargetResult<TaskReport>): string {
+function notifiedMessage(result: TargetResult<TaskReport>): string {
   return result.ok ? `the task ended with ${result.value.exitStatus}` : result.error.message
 }

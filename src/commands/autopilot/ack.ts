@@ -4,7 +4,7 @@ import {findingStatus} from '../../autopilot/backup/catalog/status.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {acknowledge, findingToAcknowledge} from '../../autopilot/backup/findings.js'
 import {dryRunFlag} from '../../cli/flags.js'
-import {previewsOf, showResults} from '../../cli/output/results.js'
+import {markAsPreviews, showResults} from '../../cli/output/results.js'
 
 export default class AutopilotAck extends AutopilotCommand {
   static override summary = 'Acknowledge a notice and release its held backup.'
@@ -40,6 +40,8 @@ export default class AutopilotAck extends AutopilotCommand {
       const value = {service: finding.service, ...findingStatus(finding)}
       return {ok: true as const, target: finding.id, value}
     })
-    return showResults(this, flags['dry-run'] ? previewsOf(results) : results, results.length, {text: lines.join('\n')})
+    return showResults(this, flags['dry-run'] ? markAsPreviews(results) : results, results.length, {
+      text: lines.join('\n'),
+    })
   }
 }

@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import {Args} from '@oclif/core'
 
 import {limitHeapGrowth} from '../../cli/process/heap.js'
-import {resultsOf} from '../../cli/output/results.js'
+import {summarizeResults} from '../../cli/output/results.js'
 import {runHistory} from '../../autopilot/core/runs/history.js'
 import {auditAfterBackups} from '../../autopilot/backup/audit/run.js'
 import type {BackupOptions} from '../../autopilot/backup/backup.js'
@@ -80,7 +80,7 @@ export default class AutopilotResume extends AutopilotCommand {
     const unfinished = runHistory(autopilot.state, RECENT_RUNS).filter(({open}) => open > 0)
     // Resume a restore first, because a half-restored service blocks its own backups.
     const run = args.run ?? (unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0])?.run
-    if (run === undefined) return this.present(resultsOf([], 0), {text: 'no unfinished run to resume'})
+    if (run === undefined) return this.present(summarizeResults([], 0), {text: 'no unfinished run to resume'})
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length

@@ -6,7 +6,7 @@ import {asTime} from '../../cli/output/human.js'
 import {interruptedSteps} from '../../autopilot/core/runs/history.js'
 import {unreachableSourcesFailure} from '../../autopilot/updates/found.js'
 import {countFlag, dryRunFlag} from '../../cli/flags.js'
-import {resultsOf, exitCodeOfResults} from '../../cli/output/results.js'
+import {summarizeResults, exitCodeOfResults} from '../../cli/output/results.js'
 import {updatePreviewText, UPDATES} from '../../autopilot/cli/output/runs.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
@@ -51,7 +51,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
     if (services.length === 0) {
       this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates`}`)
-      return this.present(flags.check ? [] : resultsOf([], 0), {text: ''})
+      return this.present(flags.check ? [] : summarizeResults([], 0), {text: ''})
     }
 
     const ignoresAge = flags['ignore-min-age']

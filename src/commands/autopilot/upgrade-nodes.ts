@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
-import {previewsOf, showResults} from '../../cli/output/results.js'
+import {markAsPreviews, showResults} from '../../cli/output/results.js'
 import {nodeUpgradeService, upgradePlanText} from '../../autopilot/cli/nodes.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut} from '../../services/operation/fan-out.js'
@@ -63,7 +63,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     const found = plans.map((plan) => (plan.ok ? plan.value : this.fail(plan.error)))
     this.progress.stop()
     const text = found.map((plan) => upgradePlanText(plan)).join('\n')
-    if (flags['dry-run']) return showResults(this, previewsOf(plans), chosen.length, {text})
+    if (flags['dry-run']) return showResults(this, markAsPreviews(plans), chosen.length, {text})
     if (this.prompt.possible && !flags.yes) {
       this.note(text)
       await confirm(this, `Upgrade ${chosen.join(', ')}?`, flags)

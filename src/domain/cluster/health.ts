@@ -40,13 +40,13 @@ export function resourceList({guests, nodes, storages}: ClusterResources): Clust
   return [
     ...[...guests].sort(byVmid).map((guest) => {
       const {name, node, status, type, vmid} = guest
-      return defined({id: `${type}/${vmid}`, type, name, node, status, ...figuresOf(guest)})
+      return defined({id: `${type}/${vmid}`, type, name, node, status, ...usageFigures(guest)})
     }),
     ...[...nodes]
       .sort((a, b) => naturalOrder(a.node, b.node))
       .map((entry) => {
         const {node, status} = entry
-        return defined({id: `node/${node}`, type: 'node' as const, name: node, node, status, ...figuresOf(entry)})
+        return defined({id: `node/${node}`, type: 'node' as const, name: node, node, status, ...usageFigures(entry)})
       }),
     ...[...storages]
       .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node))
@@ -64,7 +64,7 @@ export function resourceList({guests, nodes, storages}: ClusterResources): Clust
   ]
 }
 
-function figuresOf({
+function usageFigures({
   cpuUsage,
   diskBytes,
   diskUsedBytes,

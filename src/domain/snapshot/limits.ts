@@ -3,7 +3,7 @@ import {homelab, prose, type Advice} from '../text/advice.js'
 import {disksOf, type GuestDisk} from '../device/disks.js'
 import {lockMeaning} from '../task/locks.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../guest.js'
-import {ancestorsOf, type Snapshot, type SnapshotSet} from './snapshot.js'
+import {listAncestors, type Snapshot, type SnapshotSet} from './snapshot.js'
 
 /** The properties of a storage that decide about snapshots. */
 export interface StorageRule {
@@ -214,6 +214,6 @@ export function newerThan(set: SnapshotSet, target: Snapshot): Snapshot[] {
   return set.snapshots.filter((other) => {
     if (other.name === target.name) return false
     const [then, now] = [target.createdAt ?? '', other.createdAt ?? '']
-    return now === then ? ancestorsOf(set, other.name).includes(target.name) : now > then
+    return now === then ? listAncestors(set, other.name).includes(target.name) : now > then
   })
 }

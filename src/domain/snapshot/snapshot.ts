@@ -146,7 +146,7 @@ export function findSnapshotByName(
 
 /** Sorts by time, oldest first. Snapshots of the same second are sorted by descent. */
 export function oldestFirst(snapshots: readonly Snapshot[]): Snapshot[] {
-  const depth = new Map(snapshots.map(({name}) => [name, ancestorsOf({snapshots}, name).length]))
+  const depth = new Map(snapshots.map(({name}) => [name, listAncestors({snapshots}, name).length]))
   return [...snapshots].sort(
     (a, b) =>
       naturalOrder(a.createdAt ?? '', b.createdAt ?? '') ||
@@ -156,7 +156,7 @@ export function oldestFirst(snapshots: readonly Snapshot[]): Snapshot[] {
 }
 
 /** The ancestors of a snapshot, nearest first. */
-export function ancestorsOf({snapshots}: Pick<SnapshotSet, 'snapshots'>, name: string | undefined): string[] {
+export function listAncestors({snapshots}: Pick<SnapshotSet, 'snapshots'>, name: string | undefined): string[] {
   const parents = new Map(snapshots.map((snapshot) => [snapshot.name, snapshot.parent]))
   const line: string[] = []
   for (let at = name; at !== undefined && parents.has(at) && !line.includes(at); at = parents.get(at)) line.push(at)

@@ -12,15 +12,15 @@ export interface TreeLine {
  * The snapshots as a tree: each one before its children, and older children first. The current state comes last among the
  * children of its snapshot.
  */
-export function treeOf(set: SnapshotSet): TreeLine[] {
+export function buildTree(set: SnapshotSet): TreeLine[] {
   const names = new Set(set.snapshots.map(({name}) => name))
-  const parentOf = (parent: string | undefined): string => (parent !== undefined && names.has(parent) ? parent : '')
+  const knownParent = (parent: string | undefined): string => (parent !== undefined && names.has(parent) ? parent : '')
   const children = new Map<string, (Snapshot | undefined)[]>()
   const add = (parent: string, child: Snapshot | undefined): void => {
     children.set(parent, [...(children.get(parent) ?? []), child])
   }
-  for (const snapshot of set.snapshots) add(parentOf(snapshot.parent), snapshot)
-  add(parentOf(set.parent), undefined)
+  for (const snapshot of set.snapshots) add(knownParent(snapshot.parent), snapshot)
+  add(knownParent(set.parent), undefined)
 
   const lines: TreeLine[] = []
   const shown = new Set<string>()

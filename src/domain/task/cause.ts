@@ -141,7 +141,7 @@ const CAUSES = dictionary<Entry>({
   },
 })
 
-export function causeOf(facts: CauseFacts): TaskCause | undefined {
+export function explainCause(facts: CauseFacts): TaskCause | undefined {
   const entry = CAUSES[facts.reason]
   const cause = typeof entry?.cause === 'function' ? entry.cause(facts) : (entry?.cause ?? facts.hint)
   if (cause === undefined) return undefined

@@ -27,7 +27,7 @@ const NOISE =
 export function relevantLogLines(log: readonly string[], failed: boolean): LogLine[] {
   const found = new Map<string, LogLine>()
   for (const [index, text] of log.entries()) {
-    const level = levelOf(text)
+    const level = classifyLine(text)
     if (level === undefined) continue
     const key = text.replaceAll(/\d+/g, '#')
     const known = found.get(key)
@@ -71,7 +71,7 @@ export function warningsIn(log: readonly string[]): string[] {
   return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
 }
 
-function levelOf(text: string): LogLine['level'] | undefined {
+function classifyLine(text: string): LogLine['level'] | undefined {
   if (NOISE.test(text)) return undefined
   if (text.startsWith('TASK ERROR: ')) return 'error'
   if (/^WARN(?:ING)?: /i.test(text)) return 'warning'

@@ -33,7 +33,7 @@ export interface TaskSummary {
   readonly durationSeconds?: number
 }
 
-export function outcomeOf(exitStatus: string): TaskOutcome {
+export function parseOutcome(exitStatus: string): TaskOutcome {
   if (exitStatus === 'OK') return 'ok'
   return /^WARNINGS: \d+$/.test(exitStatus) ? 'warnings' : 'failed'
 }

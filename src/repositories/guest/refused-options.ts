@@ -3,7 +3,7 @@ import {Secret} from '../../domain/text/secret.js'
 
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {GuestType} from '../../domain/guest.js'
-import {reasonOf, schemaObjections} from '../parameter-errors.js'
+import {explainProblem, schemaObjections} from '../parameter-errors.js'
 
 /** Options that will be sent. */
 export interface PlannedOptions {
@@ -36,7 +36,7 @@ export async function refusedOptions({existing, options, release, type}: Planned
   return Object.entries(errors).map(([option, problem]) => {
     const value = options[option]
     const secret = value instanceof Secret ? value.reveal() : undefined
-    const reason = secret !== undefined && problem.includes(secret) ? 'not accepted' : reasonOf(problem, release)
+    const reason = secret !== undefined && problem.includes(secret) ? 'not accepted' : explainProblem(problem, release)
     return {option, value: secret === undefined ? textOf(value ?? '') : MASK, reason}
   })
 }

@@ -2,7 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {outcomeOf, type TaskSummary} from '../../domain/task/task.js'
+import {parseOutcome, type TaskSummary} from '../../domain/task/task.js'
 import type {Upid} from '../../domain/task/upid.js'
 import {vmidIn} from '../../domain/guest.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
@@ -132,8 +132,8 @@ function summaryFrom(row: Fields): TaskSummary {
     id: asText(row.id),
     vmid: GUEST_TASK.test(asText(row.type) ?? '') ? vmidIn(asText(row.id) ?? '') : undefined,
     user: asText(row.user) ?? '',
-    state: running ? ('running' as const) : outcomeOf(status ?? 'unexpected status'),
-    outcome: running ? undefined : outcomeOf(status ?? 'unexpected status'),
+    state: running ? ('running' as const) : parseOutcome(status ?? 'unexpected status'),
+    outcome: running ? undefined : parseOutcome(status ?? 'unexpected status'),
     exitStatus: running ? undefined : (status ?? 'unexpected status'),
     startedAt: new Date(started * 1000).toISOString(),
     endedAt: running ? undefined : new Date(ended * 1000).toISOString(),

@@ -9,7 +9,7 @@ import {loadSchema, type Schema} from '../../schema/schema.js'
 import {validateParameters} from '../../schema/validate.js'
 import {errorsByParameter} from '../../proxmox/reply.js'
 import type {EntryRequest} from '../entry.js'
-import {objectionWarning, reasonOf} from '../parameter-errors.js'
+import {objectionWarning, explainProblem} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
 import {requestRecord, requestRows} from '../reply.js'
 
@@ -59,7 +59,7 @@ export class ReleaseSchema {
     const context = {customCpuModels: {has: () => true}}
     const checked = validateParameters(found.method, {...found.pathParams, ...parameters}, context)
     const errors = Object.entries(checked.ok ? {} : errorsByParameter(checked.errors))
-    return errors.map(([name, problem]) => [name.replace(/\[\d+\]$/, ''), reasonOf(problem, this.version)])
+    return errors.map(([name, problem]) => [name.replace(/\[\d+\]$/, ''), explainProblem(problem, this.version)])
   }
 }
 

@@ -53,7 +53,7 @@ export class BackupStorages extends Service {
   async choose(guest: Guest, request: BackupRequest): Promise<Result<StorageChoice, Failure>> {
     const states = await this.writable(guest.node)
     if (states.isErr()) return err(states.error)
-    const writable = states.value.toSorted((a, b) => riskOf(a) - riskOf(b))
+    const writable = states.value.toSorted((a, b) => rankRisk(a) - rankRisk(b))
     const configured = await this.nodeDefault(guest.node)
     const listed = await this.pve.repository(JobRepository).list()
     const jobs = listed
@@ -93,7 +93,7 @@ export class BackupStorages extends Service {
 }
 
 /** Ranks a storage by how easily it is lost together with its node. */
-function riskOf({shared, storage, type}: StorageState): number {
+function rankRisk({shared, storage, type}: StorageState): number {
   if (shared || type === 'pbs') return 0
   return storage === VZDUMP_STORAGE ? 2 : 1
 }
@@ -101,5 +101,5 @@ function riskOf({shared, storage, type}: StorageState): number {
 function reasonFor(state: StorageState, job: string | undefined, isConfigured: boolean): string {
   if (job !== undefined) return `the storage of job ${job}, whose retention will count this backup`
   if (isConfigured) return 'the storage in /etc/vzdump.conf'
-  return riskOf(state) === 0 ? 'which is not on the node' : 'which may be lost together with the node'
+  return rankRisk(state) === 0 ? 'which is not on the node' : 'which may be lost together with the node'
 }

@@ -9,7 +9,7 @@ import {until} from '../../domain/time/until.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {HaRepository, type HaSettings} from '../../repositories/cluster/ha.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 
@@ -74,8 +74,8 @@ export class HaService extends Service {
           changes
             ? (known === undefined ? this.ha.add(guest, settings) : this.ha.change(known.sid, settings))
                 .andThen(() => this.waitForState(guest, wanted, options))
-                .map(() => changeOf(guest, wanted, true))
-            : okAsync(changeOf(guest, 'managed by HA', false)),
+                .map(() => guestChange(guest, wanted, true))
+            : okAsync(guestChange(guest, 'managed by HA', false)),
       })
     })
   }
@@ -90,11 +90,11 @@ export class HaService extends Service {
         changes,
         apply: (options) =>
           known === undefined
-            ? okAsync(changeOf(guest, 'not managed by HA', false))
+            ? okAsync(guestChange(guest, 'not managed by HA', false))
             : this.ha
                 .remove(known.sid)
                 .andThen(() => this.waitForState(guest, undefined, options))
-                .map(() => changeOf(guest, guest.status, true)),
+                .map(() => guestChange(guest, guest.status, true)),
       })
     })
   }

@@ -51,8 +51,8 @@ export class ClusterHealthService extends Service {
     const [ha, ceph, times] = await Promise.all([this.info.ha(), this.info.cephHealth(), this.nodes.times(online)])
 
     const measured = successfulValues(times)
-    const offsets = offsetsOf(measured)
-    const exactOffsets = offsetsOf(measured.filter((time) => time.clockUncertaintySeconds === undefined))
+    const offsets = clockOffsetsByNode(measured)
+    const exactOffsets = clockOffsetsByNode(measured.filter((time) => time.clockUncertaintySeconds === undefined))
 
     const managed = ha.isOk() && (ha.value.services.length > 0 || ha.value.master !== undefined) ? ha.value : undefined
     const health = ceph.unwrapOr(undefined)?.status
@@ -66,7 +66,7 @@ export class ClusterHealthService extends Service {
   }
 }
 
-function offsetsOf(times: readonly NodeTime[]): Record<string, number> {
+function clockOffsetsByNode(times: readonly NodeTime[]): Record<string, number> {
   return Object.fromEntries(
     times.flatMap(({clockOffsetSeconds: offset, node}) => (offset === undefined ? [] : [[node, offset]])),
   )

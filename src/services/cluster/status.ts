@@ -73,7 +73,7 @@ export class ClusterService extends Service {
           status: online.has(node.node) ? node.status : 'offline',
           ...defined({votes: votesByNode?.get(node.node), ip: member?.ip}),
           ...usages[index],
-          storages: storagesOf(node.node, resources.storages),
+          storages: storageUsage(node.node, resources.storages),
         }
       })
 
@@ -95,7 +95,7 @@ function byName(a: {readonly node: string}, b: {readonly node: string}): number 
   return naturalOrder(a.node, b.node)
 }
 
-function storagesOf(node: string, storages: readonly NodeStorage[]): NodeOverview['storages'] {
+function storageUsage(node: string, storages: readonly NodeStorage[]): NodeOverview['storages'] {
   return storages
     .filter((s) => s.node === node && s.totalBytes !== undefined && s.usedBytes !== undefined)
     .map((s) => ({storage: s.storage, totalBytes: s.totalBytes ?? 0, usedBytes: s.usedBytes ?? 0}))

@@ -18,7 +18,7 @@ import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
 import {locateGuest} from '../lookup/follow-guest.js'
-import {changeOf} from '../lookup/guests.js'
+import {guestChange} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -161,7 +161,7 @@ export class ExistingGuests extends Service {
   #keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
     const compared = compare(guest, config, settings)
     const {warnings = []} = compared
-    const found = {...changeOf(guest, guest.status, false), ...compared}
+    const found = {...guestChange(guest, guest.status, false), ...compared}
     if (!start) return okAsync(makePlan({preview: found, changes: false, warnings, apply: () => okAsync(found)}))
     const possible = waitFor.length === 0 ? okAsync() : this.waits.check(guest, {conditions: waitFor, any: false})
     return possible
@@ -207,7 +207,7 @@ export class ExistingGuests extends Service {
       }
 
       const preview: ExistingGuest = {
-        ...changeOf(change.guest, guest.status, true),
+        ...guestChange(change.guest, guest.status, true),
         resumed: true,
         ...(notes.length > 0 && {notes}),
       }
@@ -248,7 +248,7 @@ export class ExistingGuests extends Service {
 
     for (const warning of warnings) options.onWarning?.(warning)
     return ok({
-      ...changeOf(guest, status, true),
+      ...guestChange(guest, status, true),
       resumed: true,
       steps,
       ...compared,

@@ -9,7 +9,7 @@ import type {Secret} from '../../domain/text/secret.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository, type CloudInitPart} from '../../repositories/guest/config.js'
 import {ConfigService, hasPendingChange, pendingValues, type ConfigPlan, type PendingValue} from './config.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
@@ -77,7 +77,7 @@ export class CloudInitService extends Service {
               preview: {},
               apply: () =>
                 followingMigration(this.cluster, guest, (at) =>
-                  this.repository.regenerate(at).map(() => changeOf(at, at.status, true)),
+                  this.repository.regenerate(at).map(() => guestChange(at, at.status, true)),
                 ),
             }),
           ),

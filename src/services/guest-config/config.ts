@@ -33,7 +33,7 @@ import type {Secret} from '../../domain/text/secret.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {ConfigRepository, type PendingField} from '../../repositories/guest/config.js'
 import type {ConfigView} from '../../repositories/guest/guests.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {ReleaseGate} from '../access/release.js'
 import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -265,7 +265,7 @@ export class ConfigService extends Service {
     return this.steps(async function* () {
       yield* setAsRoot(this.pve, root.ssh, root, reading.digest)
       if (Object.keys(update).length === 0) {
-        return this.report(guest, {...changeOf(guest, guest.status, true), changes}, changes)
+        return this.report(guest, {...guestChange(guest, guest.status, true), changes}, changes)
       }
 
       return this.read(guest)
@@ -320,7 +320,7 @@ export class ConfigService extends Service {
 
   async #execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
-    if (changes.length === 0) return ok({...changeOf(reading.guest, reading.guest.status, false), changes: []})
+    if (changes.length === 0) return ok({...guestChange(reading.guest, reading.guest.status, false), changes: []})
     const sent = await retryIfLost(() => this.send(plan))
     if (sent.isErr()) {
       const {kind} = sent.error
@@ -333,7 +333,7 @@ export class ConfigService extends Service {
     const claimed = plan.isUnique === true ? await this.claimName(plan, guest, waitOptions.signal) : ok(undefined)
     if (claimed.isErr()) return err(claimed.error)
     const {warnings} = plan
-    const done = {...changeOf(guest, guest.status, true), changes, ...(warnings !== undefined && {warnings})}
+    const done = {...guestChange(guest, guest.status, true), changes, ...(warnings !== undefined && {warnings})}
     if (upid === undefined) return this.report(guest, done, changes)
     const values = Object.fromEntries(changes.map(({after, key}) => [key, after]))
     const guard = new PoolGuard(this.pve, importWrites(guest, values), waitOptions)

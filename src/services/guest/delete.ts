@@ -13,7 +13,7 @@ import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failur
 import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
 import {JobRepository, type GuestJob} from '../../repositories/cluster/jobs.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
@@ -161,7 +161,7 @@ export class DeleteService extends Service {
   ): Promise<Result<GuestChange, Failure>> {
     const sent = await this.send(guest, options, waitOptions)
     if (sent.isErr()) return err(sent.error)
-    if (waitOptions.detach === true) return ok({...changeOf(guest, guest.status, true), upid: sent.value})
+    if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: sent.value})
     const upid = sent.value
     const what = `deletion of ${guestLabel(guest)}`
     const report = await this.tasks.waitOk(upid, what, waitOptions)
@@ -172,7 +172,7 @@ export class DeleteService extends Service {
     if (after.isErr() && isOutcomeUnknown(after.error)) return err({...after.error, upid})
     if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name)
       return fail('task-failed', `${what}: the task succeeded, but the guest still exists`, {upid})
-    return ok({...changeOf(guest, 'deleted', true), task: report.value})
+    return ok({...guestChange(guest, 'deleted', true), task: report.value})
   }
 
   /** Any backup task on the node counts, because the task of a job for several guests has no VMID. */

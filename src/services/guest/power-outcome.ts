@@ -7,7 +7,7 @@ import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {isAlreadyRunning} from '../../repositories/failure.js'
 import {locateGuest} from '../lookup/follow-guest.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
@@ -61,7 +61,7 @@ export class PowerOutcome extends Service {
 
       const status = await this.guests.current(guest).map((current) => current.status)
       reportAnswer(options, upid, status)
-      if (status.isOk() && goals.includes(status.value)) return ok(changeOf(guest, status.value, true))
+      if (status.isOk() && goals.includes(status.value)) return ok(guestChange(guest, status.value, true))
 
       const found = await locateGuest(this.cluster, guest)
       if (found.isOk()) guest = found.value

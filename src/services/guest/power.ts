@@ -4,7 +4,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isAlreadyRunning, isGuestNotOnNode, isLockTimeout, isNotRunning} from '../../repositories/failure.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {locateGuest, followingMigration} from '../lookup/follow-guest.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {fanOut} from '../operation/fan-out.js'
 import {knownTasks, retryIfLocked, startTask} from '../operation/repeat.js'
 import {PowerOutcome} from './power-outcome.js'
@@ -90,7 +90,7 @@ export class PowerService extends Service {
           apply: (waitOptions) =>
             changed
               ? this.change(verb, located, {...options, now}, waitOptions)
-              : okAsync(changeOf(located, goal, false)),
+              : okAsync(guestChange(located, goal, false)),
         }),
       )
     })
@@ -172,7 +172,7 @@ export class PowerService extends Service {
     if (REPEATABLE.has(verb)) return errAsync(failed)
     return this.guests
       .current(guest)
-      .andThen(({status}) => (status === goal ? okAsync(changeOf(guest, goal, false)) : errAsync(failed)))
+      .andThen(({status}) => (status === goal ? okAsync(guestChange(guest, goal, false)) : errAsync(failed)))
   }
 
   /** Explains a locked guest: a shutdown holds the lock while it waits for the guest, possibly for minutes. */
@@ -227,7 +227,7 @@ export class PowerService extends Service {
     const earlierStarts = isVmReboot ? await knownTasks(this.pve, {...task, type: 'qmstart'}) : undefined
     const upid = await startTask(this.pve, task, send, waitOptions)
     if (upid.isErr()) return err(upid.error)
-    if (waitOptions.detach === true) return ok({...changeOf(guest, guest.status, true), upid: upid.value})
+    if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: upid.value})
     const report = await this.tasks.waitOk(upid.value, what, waitOptions)
     if (report.isErr()) return err(report.error)
     // A reset does not resume a paused VM.

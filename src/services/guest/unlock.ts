@@ -8,7 +8,7 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {isRootOnly} from '../../repositories/failure.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 import {type Plan, makePlan} from '../operation/plan.js'
@@ -66,7 +66,7 @@ export class UnlockService extends Service {
               .repository(ConfigRepository)
               // Needs a ticket of root@pam; containers have no such request.
               .change(guest, `unlock ${guestLabel(guest)}`, {delete: 'lock', skiplock: true}, {inTask: false})
-              .map(() => ({...changeOf(guest, status, true), lock}))
+              .map(() => ({...guestChange(guest, status, true), lock}))
               .mapErr((failed) => (isRootOnly(failed) ? needsNodeShell(guest, lock, 'permission', seesAll) : failed)),
         }),
       )
@@ -124,7 +124,7 @@ export class UnlockService extends Service {
 }
 
 function alreadyUnlocked(guest: Guest): Plan<UnlockPreview, UnlockChange> {
-  return makePlan({preview: {}, changes: false, apply: () => okAsync(changeOf(guest, guest.status, false))})
+  return makePlan({preview: {}, changes: false, apply: () => okAsync(guestChange(guest, guest.status, false))})
 }
 
 function lockChanged(guest: Guest, before: string, lock: string): Failure {

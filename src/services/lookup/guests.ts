@@ -79,7 +79,7 @@ export class GuestService extends Service {
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({}))
         .andThrough(({nodes}) => (allowsEmptyPattern ? ok() : checkExcludedNodes(selectors, nodes)))
         .map(({guests: all}) => ({
-          guests: all.filter((guest) => isOf(guest, type) && matches(guest)).sort(byVmid),
+          guests: all.filter((guest) => matchesType(guest, type) && matches(guest)).sort(byVmid),
           all,
         }))
         .andThrough(({guests}) => (allowsEmptyPattern ? ok() : checkExcludedNames(selectors, guests))),
@@ -131,7 +131,7 @@ export function orUnknown(failed: Failure): Result<string, Failure> {
   return isOutcomeUnknown(failed) ? ok('unknown') : err(failed)
 }
 
-export function changeOf(guest: Guest, status: string, changed: boolean): GuestChange {
+export function guestChange(guest: Guest, status: string, changed: boolean): GuestChange {
   return {...guestRef(guest), node: guest.node, status, changed}
 }
 
@@ -145,7 +145,7 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
     )
   return Result.combine([Result.combine(targets.names.map(named)), selector]).andThen(([chosen, matches]) => {
     const desired = (guest: Guest): boolean => targets.templates === true || !guest.template
-    const selected = guests.filter((guest) => isOf(guest, type) && desired(guest) && matches(guest)).sort(byVmid)
+    const selected = guests.filter((guest) => matchesType(guest, type) && desired(guest) && matches(guest)).sort(byVmid)
     if (targets.selectors.length > 0 && selected.length === 0 && targets.allowEmpty !== true)
       return err(noMatch(type, targets.selectors))
     return ok([...new Map([...chosen, ...selected].map((guest) => [guest.vmid, guest])).values()])
@@ -175,7 +175,7 @@ export function resolveGuest(
       ? prose`${homelab`proxmox vm list`}, ${homelab`proxmox lxc list`}`
       : homelab`proxmox ${topicOf(type)} list`
   const found = findGuestsByName(guests, nameOrId)
-  const own = found.filter((guest) => isOf(guest, type))
+  const own = found.filter((guest) => matchesType(guest, type))
   const [guest, another] = own
   // The type of guest can decide between two equal names, but not between a name and another guest's VMID.
   if (guest !== undefined && found.length > 1 && found.some(({vmid}) => vmid === vmidIn(nameOrId)))
@@ -191,7 +191,7 @@ export function resolveGuest(
     })
   }
 
-  const names = guests.flatMap((g) => (isOf(g, type) && g.name !== undefined ? [g.name] : []))
+  const names = guests.flatMap((g) => (matchesType(g, type) && g.name !== undefined ? [g.name] : []))
   const nameless = vmidIn(nameOrId) === undefined ? namelessHint(guests, type) : undefined
   return fail('not-found', `${noun} "${nameOrId}" not found`, {
     hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, prose`See: ${list}`)}`,
@@ -200,6 +200,6 @@ export function resolveGuest(
   })
 }
 
-function isOf(guest: Guest, type: GuestType | undefined): boolean {
+function matchesType(guest: Guest, type: GuestType | undefined): boolean {
   return type === undefined || guest.type === type
 }

@@ -91,7 +91,7 @@ export class Inventory extends ClusterRepository {
       offline.size === 0
         ? reported.guests
         : reported.guests.map((guest) => (offline.has(guest.node) ? {...guest, status: 'unknown' as const} : guest))
-    const read = listsOf(guests.filter(({node, status}) => status === 'unknown' && !offline.has(node)))
+    const read = listsContaining(guests.filter(({node, status}) => status === 'unknown' && !offline.has(node)))
     const resources = {...reported, guests}
     const isMissing = (nodeStorage: NodeStorage) =>
       !nodeStorage.available &&
@@ -109,7 +109,7 @@ export class Inventory extends ClusterRepository {
 
   private async refreshed({read, resources}: Reported, {names, nodes, type}: CurrentGuests): Promise<ClusterResources> {
     const offline = new Set(resources.nodes.filter(({status}) => status === 'offline').map(({node}) => node))
-    const left = listsOf(
+    const left = listsContaining(
       resources.guests.filter(
         (guest) =>
           !offline.has(guest.node) && (type ?? guest.type) === guest.type && (nodes?.includes(guest.node) ?? true),
@@ -117,7 +117,7 @@ export class Inventory extends ClusterRepository {
     ).filter((list) => !has(read, list))
     if (names === undefined) return this.withCurrent(resources, left)
     const called = (name: string, {guests}: ClusterResources): Guest[] => findGuestsByName(guests, name)
-    const meant = listsOf(names.flatMap((name) => called(name, resources)))
+    const meant = listsContaining(names.flatMap((name) => called(name, resources)))
     const confirmed = await this.withCurrent(
       resources,
       left.filter((list) => has(meant, list)),
@@ -149,7 +149,7 @@ function has(lists: readonly GuestList[], {node, type}: GuestList): boolean {
   return lists.some((list) => list.node === node && list.type === type)
 }
 
-function listsOf(guests: readonly Guest[]): GuestList[] {
+function listsContaining(guests: readonly Guest[]): GuestList[] {
   return [...new Map(guests.map(({node, type}) => [`${node}/${type}`, {node, type}])).values()]
 }
 

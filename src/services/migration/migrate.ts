@@ -19,7 +19,7 @@ import type {MoveMode} from '../../domain/migration/plan.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import {checkNode} from '../lookup/node.js'
-import {changeOf, orUnknown, type GuestChange} from '../lookup/guests.js'
+import {guestChange, orUnknown, type GuestChange} from '../lookup/guests.js'
 import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -137,7 +137,7 @@ export class MigrateService extends Service {
       if (refusal !== undefined) return err(refusal)
       const to = request.target
       if (guest.node === to) {
-        const unchanged = {...changeOf(guest, stateOf(candidate), false), from: guest.node}
+        const unchanged = {...guestChange(guest, stateOf(candidate), false), from: guest.node}
         return ok(makePlan({preview: {to}, changes: false, apply: () => okAsync(unchanged)}))
       }
 
@@ -180,7 +180,7 @@ export class MigrateService extends Service {
     const isQueued = sent.value.split(':')[5] === 'hamigrate'
     if (isQueued || waitOptions.detach === true) await guard.leaveUnwatched()
     if (waitOptions.detach === true)
-      return ok({...changeOf(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
+      return ok({...guestChange(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
     waitOptions.onStep?.({text: what})
     const ended = await guard.waitOk(sent.value, what)
     if (ended.isErr()) return err(ended.error)
@@ -245,7 +245,7 @@ export class MigrateService extends Service {
   ): ResultAsync<MovedGuest, Failure> {
     const found = this.guests.status(now).orElse(orUnknown)
     return found.andThen((status) => {
-      const moved: MovedGuest = {...changeOf(now, status, true), from: guest.node, manner: mode, task}
+      const moved: MovedGuest = {...guestChange(now, status, true), from: guest.node, manner: mode, task}
       return running && status === 'stopped'
         ? failAsync('task-failed', `${guestLabel(now)} is on ${now.node}, but not running`, {
             hint: prose`To start it: ${homelab`proxmox ${topicOf(now.type)} start ${now.vmid}`}`,

@@ -3,7 +3,7 @@ import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf, topicOf, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
 import {serialPortIn} from '../../domain/shell/serial-port.js'
 import {beforeKey, type Terminal, type TerminalEnd, type TerminalSize} from '../../domain/shell/terminal.js'
-import {outcomeOf} from '../../domain/task/task.js'
+import {parseOutcome} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {closest} from '../../domain/text/suggest.js'
 import {awakeTime} from '../../domain/time/clock.js'
@@ -201,7 +201,7 @@ export class ConsoleService extends Service {
       if (status.isErr()) return err(lost)
       if (status.value.running) return undefined
       const exitStatus = status.value.exitStatus ?? ''
-      if (outcomeOf(exitStatus) !== 'failed') return ok('closed')
+      if (parseOutcome(exitStatus) !== 'failed') return ok('closed')
       return fail('task-failed', `${what} was ended: ${exitStatus}`, {...seeLog(upid), upid})
     }
     const deadline = awakeTime(this.clock) + TASK_END_MS

@@ -20,7 +20,7 @@ import {
 import {formatSize} from '../../domain/text/size.js'
 import type {ZonedTime} from '../../domain/time/zone.js'
 import {MIB} from '../../domain/units.js'
-import {changeOf} from '../lookup/guests.js'
+import {guestChange} from '../lookup/guests.js'
 import {readSnapshotState, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
@@ -114,7 +114,7 @@ export class SnapshotCreateService extends Service {
     waitOptions: ApplyOptions,
   ): ResultAsync<CreatedSnapshot, Failure> {
     return this.steps<CreatedSnapshot>(async function* () {
-      const change = {...changeOf(guest, guest.status, true), snapshot: name, ram, automatic}
+      const change = {...guestChange(guest, guest.status, true), snapshot: name, ram, automatic}
       const upid = yield* await startGuestTask(
         this.pve,
         guest,
@@ -208,7 +208,7 @@ function planToKeep(
   {automatic, name, ram}: Snapshot,
 ): Plan<SnapshotPreview, CreatedSnapshot> {
   const preview = {snapshot: name, ram, automatic, changed: false} as const
-  return makePlan({preview, changes: false, apply: () => okAsync({...changeOf(guest, status, false), ...preview})})
+  return makePlan({preview, changes: false, apply: () => okAsync({...guestChange(guest, status, false), ...preview})})
 }
 
 function nameTaken(guest: Guest, {snapshots}: SnapshotSet, name: string): Failure | undefined {

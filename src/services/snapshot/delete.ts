@@ -8,9 +8,9 @@ import {decidePruning, type PruneDecision, type PruneRequest} from '../../domain
 import type {TaskReport} from '../../domain/task/task.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js'
-import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotState} from './shared.js'
+import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotState} from './shared.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
@@ -67,7 +67,7 @@ export class SnapshotDeleteService extends Service {
       let otherGuests = names.filter((name) => findGuestsByName(guests, name).length > 0)
       if (otherGuests.length === 0) return ok()
       for (const guest of findGuestsByName(guests, owner)) {
-        const snapshots = yield* snapshotsOf(this.pve, guest)
+        const snapshots = yield* listSnapshots(this.pve, guest)
         otherGuests = otherGuests.filter((name) => !has(snapshots, name))
       }
 
@@ -106,7 +106,7 @@ export class SnapshotDeleteService extends Service {
   ): ResultAsync<Plan<SnapshotPruning, DeletedSnapshots>, Failure> {
     return this.steps(async function* () {
       const state = yield* readSnapshotState(this.pve, listed)
-      const nodeZone = await this.#zoneOf(state.guest.node)
+      const nodeZone = await this.#readTimeZone(state.guest.node)
       const zone = timeZone ?? nodeZone ?? fallbackZone
       const decisions = decidePruning(state.set.snapshots, request, this.#serverClock.now(), zone)
       const remove = decisions.flatMap(({mark, snapshot}) => (mark === 'remove' ? [snapshot] : []))
@@ -144,7 +144,7 @@ export class SnapshotDeleteService extends Service {
     {force, state: {guest, status}, remove}: Removal,
     waitOptions: ApplyOptions,
   ): Promise<Result<DeletedSnapshots, Failure>> {
-    const change = changeOf(guest, status, remove.length > 0)
+    const change = guestChange(guest, status, remove.length > 0)
     const [first] = remove
     if (first === undefined) return ok({...change, deleted: []})
     if (waitOptions.detach === true) {
@@ -176,7 +176,7 @@ export class SnapshotDeleteService extends Service {
     const sent = await this.#send(guest, name, force, waitOptions)
     if (sent.isErr()) {
       // If the response was lost, the list shows whether the snapshot was deleted.
-      const after = sent.error.kind === 'outcome-unknown' ? await snapshotsOf(this.pve, guest) : undefined
+      const after = sent.error.kind === 'outcome-unknown' ? await listSnapshots(this.pve, guest) : undefined
       return after?.isOk() === true && !has(after.value, name) ? ok(undefined) : err(sent.error)
     }
 
@@ -205,7 +205,7 @@ export class SnapshotDeleteService extends Service {
     )
   }
 
-  async #zoneOf(node: string): Promise<string | undefined> {
+  async #readTimeZone(node: string): Promise<string | undefined> {
     const zone = (await this.#nodes.timeZone(node)).unwrapOr(undefined)
     return zone !== undefined && isTimeZone(zone) ? zone : undefined
   }

@@ -11,10 +11,10 @@ import {
   templateObstacle,
 } from '../../domain/snapshot/limits.js'
 import {findSnapshotByName, type Snapshot} from '../../domain/snapshot/snapshot.js'
-import {changeOf} from '../lookup/guests.js'
+import {guestChange} from '../lookup/guests.js'
 import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {followingMigration} from '../lookup/follow-guest.js'
-import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
+import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {PowerService} from '../guest/power.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
@@ -103,7 +103,7 @@ export class SnapshotRollbackService extends Service {
       const {guest, run, snapshot, status} = plan
       const {name} = snapshot
       const what = `rollback of ${guestLabel(guest)} to ${name}`
-      const change = {...changeOf(guest, status, true), snapshot: name, previousStatus: status}
+      const change = {...guestChange(guest, status, true), snapshot: name, previousStatus: status}
       const upid = yield* await startGuestTask(
         this.pve,
         guest,
@@ -115,7 +115,7 @@ export class SnapshotRollbackService extends Service {
       const task = await this.#tasks.waitOk(upid, what, waitOptions)
       if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
       if (task.isErr()) return err(await this.#afterFailure(plan, task.error))
-      const after = await snapshotsOf(this.pve, guest)
+      const after = await listSnapshots(this.pve, guest)
       if (after.isErr()) return err({...after.error, upid})
       if (after.value.parent !== name) {
         return fail('task-failed', `${what}: the task succeeded, but the guest was not rolled back`, {

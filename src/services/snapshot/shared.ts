@@ -43,7 +43,7 @@ export function readSnapshotState(pve: Pve, listed: Guest): ResultAsync<Snapshot
  * Lists the snapshots of a guest, and follows a migrated guest. Fails with `not-found` if the guest was deleted. Passes
  * on the failures of API requests.
  */
-export function snapshotsOf(pve: Pve, guest: Guest): ResultAsync<SnapshotSet, Failure> {
+export function listSnapshots(pve: Pve, guest: Guest): ResultAsync<SnapshotSet, Failure> {
   return followingMigration(pve.repository(Inventory), guest, (at) => pve.repository(SnapshotRepository).list(at))
 }
 

@@ -15,7 +15,7 @@ import {nodeNotFound} from '../../domain/node/node.js'
 import {releaseOf, storageTypeOf} from '../../domain/storage/types.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {objectionWarning, reasonOf, schemaObjections} from '../../repositories/parameter-errors.js'
+import {objectionWarning, explainProblem, schemaObjections} from '../../repositories/parameter-errors.js'
 import {StorageRepository, type StorageParameters} from '../../repositories/storage/storages.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -177,7 +177,9 @@ export class StorageChangeService extends Service {
         {release, method: 'put', path: `/storage/${storage}`},
         Object.fromEntries(sent),
       )
-      return Object.entries(errors).map(([option, problem]) => objectionWarning(option, reasonOf(problem, release)))
+      return Object.entries(errors).map(([option, problem]) =>
+        objectionWarning(option, explainProblem(problem, release)),
+      )
     })
   }
 

@@ -1,7 +1,7 @@
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
-import {causeOf, type TaskCause} from '../../domain/task/cause.js'
+import {explainCause, type TaskCause} from '../../domain/task/cause.js'
 import {
   guestOfLine,
   migrationErrorIn,
@@ -51,7 +51,7 @@ export function taskFailure(
         .find(({details}) => !GENERIC_REASONS.has(details.reason))
     : undefined
   const {details, kind} = inLog ?? exit
-  const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
+  const cause = inLog && explainCause({reason: details.reason, details, upid, node, taskType})?.cause
   const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? withoutLongArguments(said)
   const summary = cause === undefined ? reason : `${asClause(String(cause))} (${reason})`
   // The exit status of a restore often has only a long command line and its exit code.
@@ -96,7 +96,7 @@ function asClause(sentence: string): string {
 }
 
 /** Returns the known causes of a failure, starting with the one in the exit status. */
-export function causesOf(
+export function findCauses(
   task: TaskSummary,
   lines: readonly LogLine[],
   guests: readonly Guest[],
@@ -105,7 +105,7 @@ export function causesOf(
   const found = new Map<string, TaskCause & {readonly line?: number}>()
   const add = ({details, hint}: ErrorClassification, vmid: number | undefined, line?: number): void => {
     const guest = vmid === undefined ? undefined : (guestAt(guests, vmid) ?? {vmid})
-    const cause = causeOf({
+    const cause = explainCause({
       reason: details.reason,
       details,
       ...(hint !== undefined && {hint}),

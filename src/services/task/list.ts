@@ -58,8 +58,8 @@ export class TaskListService extends Service {
   /** Lists tasks. An offline node is only a failure if the query names it. */
   list(query: TaskQuery): ResultAsync<TaskOverview, Failure> {
     return ResultAsync.combine([
-      this.nodesOf(query.nodes),
-      this.vmidOf(query.guest),
+      this.resolveNodes(query.nodes),
+      this.resolveVmid(query.guest),
       this.access.permissions().orElse(() => okAsync<Permissions>({})),
     ]).andThen(([nodes, vmid, permissions]) => new ResultAsync(this.gather(nodes, {...query, vmid}, permissions)))
   }
@@ -94,7 +94,7 @@ export class TaskListService extends Service {
     })
   }
 
-  private nodesOf(named: readonly string[]): ResultAsync<ClusterNode[], Failure> {
+  private resolveNodes(named: readonly string[]): ResultAsync<ClusterNode[], Failure> {
     return this.cluster.resources('node').andThen((resources) => {
       for (const node of named) {
         const known = checkNode(node, 'the list of its tasks', resources)
@@ -105,7 +105,7 @@ export class TaskListService extends Service {
     })
   }
 
-  private vmidOf(guest: string | undefined): ResultAsync<number | undefined, Failure> {
+  private resolveVmid(guest: string | undefined): ResultAsync<number | undefined, Failure> {
     if (guest === undefined) return okAsync(undefined)
     return this.finder
       .find(undefined, guest)

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
   copiedBytesInLog,
-  outcomeOf,
+  parseOutcome,
   progressInLog,
   taskPollDelay,
   type TaskReport,
@@ -158,7 +158,7 @@ export class TaskService extends Service {
     return this.steps(async function* () {
       const upid = yield* readUpid(upidText)
       const {running, exitStatus} = yield* this.taskList.status(upid)
-      const outcome = running ? undefined : outcomeOf(exitStatus ?? '')
+      const outcome = running ? undefined : parseOutcome(exitStatus ?? '')
       return ok(
         defined({
           upid: upidText,
@@ -234,7 +234,7 @@ export class TaskService extends Service {
   async #reportEnd({startedMs, upid, waitOptions, what}: Wait, exitStatus: string): Promise<TaskReport> {
     waitOptions.onTask?.(undefined)
     const durationSeconds = Math.round((this.clock.now() - startedMs) / 100) / 10
-    const report = {upid: upid.upid, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
+    const report = {upid: upid.upid, outcome: parseOutcome(exitStatus), exitStatus, durationSeconds}
     logEnd(upid, what, report)
 
     // A container's resize ends with OK even if its file system did not grow.

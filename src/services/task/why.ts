@@ -6,7 +6,7 @@ import {relevantLogLines, type LogLine} from '../../domain/task/log.js'
 import {isShortTaskId} from '../../domain/task/short-id.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
-import {causesOf, guestAt, type AffectedGuest} from './causes.js'
+import {findCauses, guestAt, type AffectedGuest} from './causes.js'
 import {Service} from '../service.js'
 import {TaskListService} from './list.js'
 import {TaskService} from './tasks.js'
@@ -63,11 +63,11 @@ export class TaskWhyService extends Service {
         .resources('vm')
         .map(({guests}) => guests)
         .orElse(() => ResultAsync.fromSafePromise(Promise.resolve<Guest[]>([]))),
-    ]).map(([task, log, guests]) => explanationOf(task, log, guests))
+    ]).map(([task, log, guests]) => buildExplanation(task, log, guests))
   }
 }
 
-function explanationOf(task: TaskSummary, log: readonly string[], guests: readonly Guest[]): TaskExplanation {
+function buildExplanation(task: TaskSummary, log: readonly string[], guests: readonly Guest[]): TaskExplanation {
   const own = guestAt(guests, Number(task.id))
   const known = {...task, ...(own !== undefined && {guest: own})}
   if (task.state === 'running') {
@@ -89,7 +89,7 @@ function explanationOf(task: TaskSummary, log: readonly string[], guests: readon
   }
 
   const lines = relevantLogLines(log, task.state === 'failed')
-  const causes = causesOf(task, lines, guests)
+  const causes = findCauses(task, lines, guests)
   const next = causes.find((cause) => cause.next !== undefined)?.next
   return {
     ...known,

@@ -1,7 +1,7 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
@@ -33,7 +33,7 @@ export class TemplateService extends Service {
         makePlan<TemplatePreview, GuestChange>({
           preview: {status: 'template'},
           changes: false,
-          apply: () => okAsync(changeOf(listed, 'template', false)),
+          apply: () => okAsync(guestChange(listed, 'template', false)),
         }),
       )
     }
@@ -70,13 +70,13 @@ export class TemplateService extends Service {
     // For a container the server returns no UPID, although a task runs.
     const upid = sent.value ?? (await findLostTask(this.pve, {...task, known}, this.clock.now(), waitOptions.signal))
     if (waitOptions.detach === true)
-      return ok({...changeOf(guest, guest.status, true), ...(upid !== undefined && {upid})})
+      return ok({...guestChange(guest, guest.status, true), ...(upid !== undefined && {upid})})
     if (upid === undefined)
-      return (await this.untilTemplate(guest, what, waitOptions)).map(() => changeOf(guest, 'template', true))
+      return (await this.untilTemplate(guest, what, waitOptions)).map(() => guestChange(guest, 'template', true))
     const ended = await tasks.waitOk(upid, what, waitOptions)
     if (ended.isErr()) return err(ended.error)
     const reached = await this.untilTemplate(guest, what, waitOptions)
-    return reached.map(() => ({...changeOf(guest, 'template', true), task: ended.value}))
+    return reached.map(() => ({...guestChange(guest, 'template', true), task: ended.value}))
   }
 
   private async untilTemplate(guest: Guest, what: string, waitOptions: WaitOptions): Promise<Result<void, Failure>> {

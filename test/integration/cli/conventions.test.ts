@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {resultFieldsOf} from '../../../src/cli/result-fields.js'
+import {listResultFields} from '../../../src/cli/result-fields.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
@@ -72,7 +72,7 @@ describe('the conventions of all commands', () => {
 
   it('the fields in the help have one name for one thing', async () => {
     for (const command of await allCommands()) {
-      const fields = resultFieldsOf(command)
+      const fields = listResultFields(command)
       expect(fields, command.id).not.to.include('time')
       if (fields.includes('guest')) expect(fields, command.id).to.include('vmid')
       if (fields.includes('exitStatus')) expect(fields, command.id).to.include('outcome')

@@ -2,7 +2,7 @@ import {captureOutput} from '@oclif/test'
 import {expect} from 'chai'
 import {parse} from 'yaml'
 
-import {fieldAt, headerOf, selectColumns, sortRows, type Column} from '../../../src/cli/output/columns.js'
+import {fieldAt, columnHeader, selectColumns, sortRows, type Column} from '../../../src/cli/output/columns.js'
 import {renderCsv} from '../../../src/cli/output/csv.js'
 import {wantsErrorDocument} from '../../../src/cli/output/format.js'
 import {asBytes, asPercent, asShareOf, asTime, asUptime} from '../../../src/cli/output/human.js'
@@ -45,8 +45,8 @@ describe('columns', () => {
   })
 
   it('makes a heading of the last part of the path', () => {
-    expect(headerOf({key: 'placement.node'})).to.equal('NODE')
-    expect(headerOf({key: 'uptimeSeconds'})).to.equal('UPTIME SECONDS')
+    expect(columnHeader({key: 'placement.node'})).to.equal('NODE')
+    expect(columnHeader({key: 'uptimeSeconds'})).to.equal('UPTIME SECONDS')
   })
 
   it('shows the default columns, or those that are named, in their order', () => {

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {
-  ancestorsOf,
+  listAncestors,
   describeSnapshot,
   oldestFirst,
   readDescription,
@@ -21,7 +21,7 @@ import {
   type StorageRule,
 } from '../../../src/domain/snapshot/limits.js'
 import {decidePruning, type PruneRequest} from '../../../src/domain/snapshot/pruning.js'
-import {treeOf} from '../../../src/domain/snapshot/tree.js'
+import {buildTree} from '../../../src/domain/snapshot/tree.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {plain} from '../../helpers/cli/plain.js'
 
@@ -99,7 +99,7 @@ describe('descriptions of snapshots', () => {
 })
 
 describe('the tree of snapshots', () => {
-  const drawn = (set: SnapshotSet) => treeOf(set).map((line) => line.branch + (line.snapshot?.name ?? 'current'))
+  const drawn = (set: SnapshotSet) => buildTree(set).map((line) => line.branch + (line.snapshot?.name ?? 'current'))
 
   it('the snapshot tree shows the ancestry and the current state', () => {
     const set = chain('base', 'one', 'two')
@@ -114,7 +114,7 @@ describe('the tree of snapshots', () => {
     expect(drawn(set)).to.deep.equal(['├─ lost', '└─ current'])
     const circle = [snapshot('a1', {parent: 'b1'}), snapshot('b1', {parent: 'a1'})]
     expect(drawn({snapshots: circle, running: false, parent: 'a1'})).to.include.members(['?  a1', '?  b1'])
-    expect(ancestorsOf({snapshots: circle}, 'a1')).to.deep.equal(['b1'])
+    expect(listAncestors({snapshots: circle}, 'a1')).to.deep.equal(['b1'])
   })
 
   it('the snapshot tree is ordered by time, and by ancestry within a second', () => {

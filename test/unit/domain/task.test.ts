@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {canHoldLock} from '../../../src/domain/task/locks.js'
-import {outcomeOf, pollDelay, progressInLog} from '../../../src/domain/task/task.js'
+import {parseOutcome, pollDelay, progressInLog} from '../../../src/domain/task/task.js'
 import {parseUpid} from '../../../src/domain/task/upid.js'
 
 describe('tasks', () => {
@@ -22,10 +22,10 @@ describe('tasks', () => {
   }
 
   it('tasks have three outcomes', () => {
-    expect(outcomeOf('OK')).to.equal('ok')
-    expect(outcomeOf('WARNINGS: 2')).to.equal('warnings')
+    expect(parseOutcome('OK')).to.equal('ok')
+    expect(parseOutcome('WARNINGS: 2')).to.equal('warnings')
     for (const text of ['VM 100 already running', 'unexpected status', 'WARNINGS: x', '', 'OK then']) {
-      expect(outcomeOf(text)).to.equal('failed')
+      expect(parseOutcome(text)).to.equal('failed')
     }
   })
 

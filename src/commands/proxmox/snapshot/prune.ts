@@ -67,7 +67,7 @@ The command always lists the snapshots before deleting them.`
         const pruned = await service.planPruning(guest, request, zones)
         return pruned.map((plan) => ({
           ...plan,
-          preview: {...plan.preview, decisions: plan.preview.decisions.map(rowOf)},
+          preview: {...plan.preview, decisions: plan.preview.decisions.map(decisionRow)},
         }))
       },
       review: async (plans) => announceIfConfirmed(this, plans, flags),
@@ -105,13 +105,13 @@ The command always lists the snapshots before deleting them.`
   }
 }
 
-type DecisionRow = ReturnType<typeof rowOf>
+type DecisionRow = ReturnType<typeof decisionRow>
 
 interface PrunePreview extends SnapshotDeletion {
   readonly decisions: readonly DecisionRow[]
 }
 
-function rowOf({by, mark, snapshot: {createdAt, name}}: PruneDecision) {
+function decisionRow({by, mark, snapshot: {createdAt, name}}: PruneDecision) {
   return {snapshot: name, ...(createdAt !== undefined && {createdAt}), mark, ...(by !== undefined && {by})}
 }
 

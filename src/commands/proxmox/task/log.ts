@@ -46,7 +46,7 @@ To find out why a task failed, use "task why".`
 
     const {state, exitStatus = ''} = await this.unwrap(tasks.show(upid))
     const outcome = state === 'running' ? 'failed' : state
-    const kind = this.kindOf(outcome, exitStatus, flags['warnings-as-errors'])
+    const kind = this.failureKind(outcome, exitStatus, flags['warnings-as-errors'])
     if (kind !== undefined) {
       this.endWith(EXIT_CODES[kind])
       this.note(prose`the task ended with ${exitStatus}; for an explanation: ${homelab`proxmox task why ${upid}`}`)
@@ -55,7 +55,7 @@ To find out why a task failed, use "task why".`
     return this.present({upid, lines, outcome, exitStatus}, {text: ''})
   }
 
-  private kindOf(outcome: TaskOutcome, exitStatus: string, strict: boolean): FailureKind | undefined {
+  private failureKind(outcome: TaskOutcome, exitStatus: string, strict: boolean): FailureKind | undefined {
     if (outcome === 'failed') return kindOfTaskExit(exitStatus)
     return outcome === 'warnings' && strict ? 'warnings-as-errors' : undefined
   }

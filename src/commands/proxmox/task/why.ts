@@ -27,11 +27,11 @@ export default class TaskWhy extends TaskCommand<TaskExplanation> {
     const {args} = await this.parse(TaskWhy)
     const service = await this.use(TaskWhyService)
     const explained = await this.unwrap(service.explain(args.upid))
-    return this.present(explained, {text: textOf(explained)})
+    return this.present(explained, {text: explanationText(explained)})
   }
 }
 
-function textOf(explained: TaskExplanation): Prose {
+function explanationText(explained: TaskExplanation): Prose {
   const {type, id, node, state, exitStatus, guest, lines, causes, next} = explained
   const subject = guest === undefined ? id : guestLabel(guest)
   const about = subject === undefined ? '' : ` of ${subject}`

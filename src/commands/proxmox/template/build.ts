@@ -11,7 +11,7 @@ import {runChanges, plannedTogether} from '../../../cli/change.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import {changeOf, type GuestChange} from '../../../services/lookup/guests.js'
+import {guestChange, type GuestChange} from '../../../services/lookup/guests.js'
 import {makePlan, type Plan} from '../../../services/operation/plan.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
@@ -97,7 +97,7 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
 }
 
 function keep(template: Guest): Plan<GuestChange, GuestChange> {
-  const kept = changeOf(template, 'template', false)
+  const kept = guestChange(template, 'template', false)
   return makePlan({preview: kept, changes: false, apply: () => okAsync(kept)})
 }
 

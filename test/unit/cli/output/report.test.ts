@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {reportFailure, reportLine} from '../../../../src/cli/output/report.js'
-import {exitCodeOfResults, failedText, resultsOf} from '../../../../src/cli/output/results.js'
+import {exitCodeOfResults, failedText, summarizeResults} from '../../../../src/cli/output/results.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {failure} from '../../../../src/domain/failure.js'
 import type {TargetResult} from '../../../../src/services/operation/fan-out.js'
@@ -77,8 +77,8 @@ describe('results for several targets', () => {
 
   it('the summary counts all targets, including those that were not started', () => {
     const done = [ok('a'), failed('b', 'refused')]
-    expect(resultsOf(done, 2).summary).to.deep.equal({ok: 1, failed: 1})
-    expect(resultsOf(done, 5)).to.deep.equal({
+    expect(summarizeResults(done, 2).summary).to.deep.equal({ok: 1, failed: 1})
+    expect(summarizeResults(done, 5)).to.deep.equal({
       results: [
         {target: 'a', ok: true, size: 1},
         {target: 'b', ok: false, error: {code: 'refused', message: 'it failed', exitCode: 8}},

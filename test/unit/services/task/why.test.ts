@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {explainedReasons} from '../../../../src/domain/task/cause.js'
-import {outcomeOf, type TaskSummary} from '../../../../src/domain/task/task.js'
+import {parseOutcome, type TaskSummary} from '../../../../src/domain/task/task.js'
 import {TaskWhyService, type TaskExplanation} from '../../../../src/services/task/why.js'
 import {shellWord} from '../../../../src/domain/text/shell-words.js'
 import {plain} from '../../../helpers/cli/plain.js'
@@ -29,7 +29,7 @@ async function why({type = 'qmstart', id = '100', exit, log, guests = [WEB]}: Ca
     type,
     ...(id !== '' && {id}),
     user: 'root@pam!t1',
-    state: exit === undefined ? 'running' : outcomeOf(exit),
+    state: exit === undefined ? 'running' : parseOutcome(exit),
     ...(exit !== undefined && {exitStatus: exit}),
     startedAt: '2026-11-21T10:00:00.000Z',
   }

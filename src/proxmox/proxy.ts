@@ -17,6 +17,7 @@ import {
   type ConnectOptions,
   type EndpointTrust,
 } from './tls.js'
+import {compact} from '../domain/compact.js'
 
 const MAX_HEADER_LENGTH = 16 * 1024
 
@@ -34,7 +35,7 @@ export async function routeTo(
   if (exceptions.some((entry) => matches(entry, host, port))) return 'direct'
   // A name that does not resolve here may be known to the proxy.
   const found = isAddress(host) ? [host] : await resolveHost(host, options.signal)
-  const addresses = found.flatMap((address) => parseIp(address) ?? [])
+  const addresses = compact(found.map((address) => parseIp(address)))
   if (addresses.some(isLoopback)) return 'direct'
   return addresses.some(isPrivate) ? 'direct-first' : 'proxy'
 }

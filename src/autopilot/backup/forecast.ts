@@ -113,7 +113,7 @@ export async function forecastDestinations(
   const ofFiles = services.filter((service) => !isInCluster(service)).map((service) => primaryTarget(settings, service))
   const groups = [ofFiles, ...settings.copies.map((copy) => copyTargets({copies: [copy]}, services))]
   const forecasts = groups.map((targets) => forecastDestination(autopilot, targets, measured))
-  return (await Promise.all(forecasts)).flatMap((forecast) => forecast ?? [])
+  return compact(await Promise.all(forecasts))
 }
 
 async function forecastDestination(
@@ -168,7 +168,7 @@ async function forecastDestination(
 
   // Measure free space only if the backup disk is mounted. Otherwise, the result would be for the filesystem that
   // contains the mount point.
-  const scans = targets.flatMap((target) => autopilot.catalog.scan(target) ?? [])
+  const scans = compact(targets.map((target) => autopilot.catalog.scan(target)))
   const isConnected = scans.every(({failure}) => failure === undefined) && (isPrimary || scans.length > 0)
   const free = isConnected ? await freeSpace(folder) : undefined
   if (free === undefined) return forecast

@@ -9,6 +9,7 @@ import {assess, isUsable} from './catalog/verdict.js'
 import {copyTargets, type BackupTarget} from '../core/settings/target.js'
 import {reportFindings} from './findings.js'
 import {StoredValue} from '../core/state/stored-value.js'
+import {compact} from '../../domain/compact.js'
 
 const IMMUTABILITY_PROBES = new StoredValue<Probes>('immutability-probes')
 
@@ -112,7 +113,7 @@ function review(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
   const reported = catalog.findings(ALL_SERVICES).filter(({code}) => code === 'not-immutable')
   const immutable = settings.copies.filter(({isImmutable}) => isImmutable)
-  const names = [...immutable.map(({name}) => name), ...reported.flatMap(({destination}) => destination ?? [])]
+  const names = [...immutable.map(({name}) => name), ...compact(reported.map(({destination}) => destination))]
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
@@ -120,7 +121,8 @@ function review(autopilot: Autopilot): void {
     // and the user is then alerted about overdue copies anyway.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
-      .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])
+      .map((target) => whyNotImmutable(autopilot, target))
+      .filter((reason) => reason !== undefined)
     const drafts: FindingDraft[] =
       message === undefined
         ? []

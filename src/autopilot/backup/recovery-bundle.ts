@@ -213,7 +213,7 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
   const outdated = bundleTargets(settings).map((target) => {
     const {name} = target.destination
     const beside = stored.filter(({destination}) => destination.name === name)
-    const backupTime = Math.max(...beside.flatMap((other) => newestIntact(autopilot, other)?.time ?? []))
+    const backupTime = Math.max(...compact(beside.map((other) => newestIntact(autopilot, other)?.time)))
     if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return undefined
 
     const where = destinationLabel(target)

@@ -28,7 +28,8 @@ export function updateHolds(
       const isSettled = outcome === 'ok' || result?.kind === 'rolled-back'
       return timing.now() - endedAt <= settings.updates.keepMs || (index === 0 && !isSettled)
     })
-    .flatMap(({result}) => result?.backupRun ?? [])
+    .map(({result}) => result?.backupRun)
+    .filter((run) => run !== undefined)
     .map((run) => ({run, time: timeOfRun(run)}))
 
   const backupRuns = new Set(updates.map(({result}) => result?.backupRun))

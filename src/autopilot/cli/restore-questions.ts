@@ -21,6 +21,7 @@ import {planMissing} from './missing-files.js'
 import type {backupFlags} from './chosen-backup.js'
 import type {placeFlags} from './restore-line.js'
 import type {FlagValues} from '../../cli/list-command.js'
+import {compact} from '../../domain/compact.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10
@@ -179,7 +180,7 @@ async function searchCandidates(
 
   command.progress.stop()
   for (const message of failures) await command.warning(`cannot search for missing files: ${message}`)
-  const searched = candidates.flatMap(({missing}) => missing ?? [])
+  const searched = compact(candidates.map(({missing}) => missing))
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
   if (searched.length > 0 && searched.every(({folders}) => folders.length === 0))
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)

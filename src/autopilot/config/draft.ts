@@ -9,6 +9,7 @@ import type {Programs} from '../core/programs/program.js'
 import {validName} from '../core/settings/known-guest.js'
 import {pluginOf} from './plugins.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -112,7 +113,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
 
 /** Returns the top-level config entries that these services need, such as their ESXi hosts, without duplicates. */
 export function declarationsOf(hosted: readonly FoundService[]): Declaration[] {
-  return [...new Set(hosted.flatMap(({declaration}) => declaration ?? []))]
+  return [...new Set(compact(hosted.map(({declaration}) => declaration)))]
 }
 
 function declarationLines(declarations: readonly Declaration[]): string[] {

@@ -1,6 +1,7 @@
 import * as z from 'zod/mini'
 import {SEVERITIES} from '../../domain/finding.js'
 import {FINDING_CODES, type Summary} from '../core/state/catalog-records.js'
+import {compact} from '../../domain/compact.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))
@@ -64,6 +65,6 @@ export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
   // A newer homelab version may have recorded kinds of problems that this version cannot parse. Skip only those
   // entries, because the others may protect older backups from pruning.
-  const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
+  const known = findings && compact(findings.map((finding) => findingSchema.safeParse(finding).data))
   return {...rest, ...(known && {findings: known})} as Summary
 }

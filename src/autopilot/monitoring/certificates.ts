@@ -6,6 +6,7 @@ import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import {Outbox} from '../notifications/outbox.js'
 import type {Observation} from './up-or-down.js'
+import {compact} from '../../domain/compact.js'
 
 /** What one health check found. */
 export interface CheckOutcome {
@@ -22,9 +23,7 @@ function certificateOf(service: string, {certificate_days: days, url}: HealthChe
 
 /** Returns the display names of the certificates that the services' checks watch. */
 export function watchedCertificates(services: readonly ServiceChecks[]): Set<string> {
-  return new Set(
-    services.flatMap(({checks, name}) => checks.flatMap((check) => certificateOf(name, check)?.name ?? [])),
-  )
+  return new Set(services.flatMap(({checks, name}) => compact(checks.map((check) => certificateOf(name, check)?.name))))
 }
 
 /**

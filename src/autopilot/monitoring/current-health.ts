@@ -55,6 +55,7 @@ function withComponentProblems(health: Health, all: readonly Health[]): Health {
   if (health.kind !== 'service' || health.problem !== undefined) return health
   const problems = all
     .filter((other) => other.kind === 'component' && serviceOf(other) === health.key && other.state !== 'maintenance')
-    .flatMap(({problem}) => problem ?? [])
+    .map(({problem}) => problem)
+    .filter((problem) => problem !== undefined)
   return problems.length === 0 ? health : {...health, problem: problems.join('; ')}
 }

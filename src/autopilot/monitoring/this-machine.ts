@@ -9,6 +9,7 @@ import {isInCluster, targetsOf, type BackupTarget} from '../core/settings/target
 import {Outbox} from '../notifications/outbox.js'
 import {MAX_MEMORY} from './cluster-observations.js'
 import type {Observation} from './up-or-down.js'
+import {compact} from '../../domain/compact.js'
 
 export const NO_RESPONSE = 'does not answer'
 
@@ -50,7 +51,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
     const folder = monitored('folder', root)
     // The disk of a copy may be unplugged on purpose, and overdue copies have their own alert.
     const isCopy = !targets.some(({destination}) => destination.isPrimary)
-    const scans = targets.flatMap((target) => catalog.scan(target) ?? [])
+    const scans = compact(targets.map((target) => catalog.scan(target)))
     if (isCopy && scans.every(({failure}) => failure !== undefined)) continue
     if (!(await isFolderResponsive(root))) {
       if (!isCopy) readings.push({...folder, dependsOn: [], problem: NO_RESPONSE})

@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {SubjectChange} from '../core/state/messages.js'
+import {compact} from '../../domain/compact.js'
 
 /** The last notification that a channel received about one problem, such as the health of a service. */
 export interface LastReceived {
@@ -80,7 +81,7 @@ export function dueMessage(
   const {title, topic} = kindOfEvent(begun.event)
   const from = begun.since ?? begun.at
   const compose = (phase: Phase, texts: readonly string[], period?: string): DueMessage => {
-    const impacts = problems.flatMap(({effect}) => effect ?? [])
+    const impacts = compact(problems.map(({effect}) => effect))
     const current = phase === 'ends' ? [] : problems
     const latest = current.at(-1)
     const nextStep = latest?.nextStep?.toString()

@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../core/programs/program.js'
 import type {Found, ServiceKind} from './service-kind.js'
+import {compact} from '../../domain/compact.js'
 
 type TypedFound = Found & {readonly type: string}
 
@@ -15,7 +16,7 @@ export function findServices(
   programs: Programs,
 ): ResultAsync<TypedFound[], Failure> {
   return safeTry(async function* () {
-    const script = kinds.flatMap(({finder}) => finder?.script ?? []).join('\n')
+    const script = compact(kinds.map(({finder}) => finder?.script)).join('\n')
     const printed = yield* await programs.run({command: 'sh', args: ['-c', script], host})
     const services: TypedFound[] = []
     for (const line of trimmedLines(printed)) {

@@ -7,6 +7,7 @@ import type {Column} from '../../cli/output/columns.js'
 import {asBytes} from '../../cli/output/human.js'
 import {renderTable} from '../../cli/output/table.js'
 import {joinProse, type Prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
 
@@ -69,7 +70,7 @@ export function estimateText(
 }
 
 function guestNotes(services: readonly ServiceEstimate[]): string[] {
-  const copies = services.flatMap(({resticCopies}) => resticCopies ?? [])
+  const copies = compact(services.map(({resticCopies}) => resticCopies))
   if (copies.length === 0) return []
   const total = copies.reduce((sum, use) => added(sum, use))
   return [

@@ -54,7 +54,8 @@ export class ClaimFiles implements Claims {
     const names = fs.existsSync(this.#folder) ? fs.readdirSync(this.#folder) : []
     return names
       .filter((name) => name.endsWith('.json'))
-      .flatMap((name) => readChecked(path.join(this.#folder, name), savedClaim).unwrapOr(undefined) ?? [])
+      .map((name) => readChecked(path.join(this.#folder, name), savedClaim).unwrapOr(undefined))
+      .filter((claim) => claim !== undefined)
       .filter((claim) => !isAlive(claim.process))
   }
 

@@ -108,7 +108,8 @@ export class TestFiles implements TestRecord {
       return fs
         .readdirSync(this.#folder)
         .filter((name) => name.startsWith(prefix) && name.endsWith('.json'))
-        .flatMap((name) => readEntry(path.join(this.#folder, name), cluster, this.endpoints) ?? [])
+        .map((name) => readEntry(path.join(this.#folder, name), cluster, this.endpoints))
+        .filter((entry) => entry !== undefined)
         .sort((a, b) => Date.parse(b.test.testedAt) - Date.parse(a.test.testedAt))
     } catch {
       return []

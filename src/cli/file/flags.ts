@@ -8,6 +8,7 @@ import {parsedBy, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import type {Runtime} from '../process/runtime.js'
 import {readTextFile} from '../process/read-file.js'
+import {compact} from '../../domain/compact.js'
 
 /** Flags that say where a new file goes. */
 export const destinationFlags = {
@@ -50,6 +51,6 @@ export function checksumFrom(
   names: readonly (string | undefined)[],
 ): ResultAsync<Checksum | undefined, Failure> {
   if (file === undefined) return okAsync(checksum)
-  const known = [...new Set(names.flatMap((name) => name ?? []))]
+  const known = [...new Set(compact(names))]
   return readTextFile(path.resolve(runtime.cwd, file)).andThen((text) => checksumIn(text, known, `"${file}"`))
 }

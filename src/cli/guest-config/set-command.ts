@@ -18,6 +18,7 @@ import {nodeShellOf} from '../node/node-shell.js'
 import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
 import type {FlagValues} from '../list-command.js'
 import {withVariables, type VariableFlags} from './variable-flags.js'
+import {compact} from '../../domain/compact.js'
 
 export type ConfigSetFlags = FlagValues<typeof GuestConfigSetCommand.flags>
 
@@ -76,7 +77,7 @@ export async function setConfig(
   flags: ConfigSetFlags & VariableFlags,
 ): Promise<object> {
   // Raw LXC lines are often pasted as `key: value` and repeat their key, which would cause misleading errors below.
-  const keys = words.flatMap((word) => /^([\w.]+) *[:=]/.exec(word)?.[1] ?? [])
+  const keys = compact(words.map((word) => /^([\w.]+) *[:=]/.exec(word)?.[1]))
   command.unwrap(checkNoRawLxcKey(type, keys))
   const {names, pairs} = namesAndPairs(words)
   refuseKeyWithoutEquals(command, names)

@@ -5,6 +5,7 @@ import * as z from 'zod/mini'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
 import type {HistoryRecord} from '../../domain/history/record.js'
+import {compact} from '../../domain/compact.js'
 
 const MAX_RECORDS = 1000
 
@@ -78,7 +79,7 @@ export class HistoryStore {
 
   private ids(): number[] {
     const names = fs.existsSync(this.folder) ? fs.readdirSync(this.folder) : []
-    const ids = names.flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? []).map(Number)
+    const ids = compact(names.map((name) => /^(\d+)\.json$/.exec(name)?.[1])).map(Number)
     return ids.sort((a, b) => b - a)
   }
 

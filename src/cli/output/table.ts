@@ -4,6 +4,7 @@ import {printable, textWidth, truncate} from './text-width.js'
 import {wrapHelp, wrapProse} from './wrap.js'
 import type {Hints} from './hints.js'
 import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 interface TableOptions {
   readonly header: boolean
@@ -166,7 +167,7 @@ function chooseByRank<Row>(
     else if (minWidth <= free) chosen.set(column, {...entry, width: Math.min(width, free)})
   }
 
-  return all.flatMap(({column}) => chosen.get(column) ?? [])
+  return compact(all.map(({column}) => chosen.get(column)))
 }
 
 /**

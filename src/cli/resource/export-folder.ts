@@ -11,6 +11,7 @@ import {isNested, kindOf} from '../../services/resource/stages.js'
 import {readTextFile} from '../process/read-file.js'
 import {DocumentParser} from './documents.js'
 import {resourceFiles} from './files.js'
+import {compact} from '../../domain/compact.js'
 
 /** A file in the folder of an export. */
 interface ExistingFile {
@@ -67,7 +68,7 @@ export class ExportFolder {
 
   /** The resources of the files that an earlier export has written. */
   exported(): Desired[] {
-    return this.files.flatMap((file) => exportedIn(file) ?? [])
+    return compact(this.files.map((file) => exportedIn(file)))
   }
 
   /**

@@ -18,6 +18,7 @@ import {listFlags, textFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
+import {compact} from '../../domain/compact.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
   static override summary = 'Show the health and latest backup of each service.'
@@ -83,7 +84,7 @@ export default class AutopilotStatus extends AutopilotCommand {
       empty: prose`no services in the config file. To add one: ${homelab`autopilot add folder`}`,
     })
     // Print the findings when the command closes, so that they appear below the table.
-    const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
+    const problems = flags.columns === undefined ? compact(rows.map(({problem}) => problem)) : []
     const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot))
     if (this.format === 'table' && findings.length > 0)
       this.onClose(() => this.note(prose`\n${joinProse(findings, '\n\n')}`))

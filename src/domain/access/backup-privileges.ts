@@ -2,6 +2,7 @@ import {dictionary} from '../dictionary.js'
 import type {CommandLine} from './command-line.js'
 import {inRelease} from './command-privileges.js'
 import {optionGrants} from './creation-privileges.js'
+import {compact} from '../compact.js'
 
 type Rule = (line: CommandLine, release: string) => readonly string[]
 
@@ -79,7 +80,7 @@ function restoreGrants(line: CommandLine): readonly string[] {
   if (hasAny(line, '--start', '--stop', '--live')) grants.push('/vms VM.PowerMgmt')
   if (hasAny(line, '--cores')) grants.push('/vms VM.Config.CPU')
   if (hasAny(line, '--memory')) grants.push('/vms VM.Config.Memory')
-  const keys = line.args.flatMap((word) => /^(?:--set=)?([a-z][\w-]*)=/.exec(word)?.[1] ?? [])
+  const keys = compact(line.args.map((word) => /^(?:--set=)?([a-z][\w-]*)=/.exec(word)?.[1]))
   return [...grants, ...keys.flatMap((key) => optionGrants(key))]
 }
 

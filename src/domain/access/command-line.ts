@@ -1,3 +1,5 @@
+import {compact} from '../compact.js'
+
 /** A command line without the leading `homelab`. */
 export interface CommandLine {
   /** The command's words, e.g. `proxmox vm start`. */
@@ -36,7 +38,7 @@ export function parseCommandLine(typed: readonly string[], commands: readonly Kn
         command: known.id.replaceAll(':', ' '),
         args: own,
         words: own.filter((word) => !word.startsWith('-')),
-        options: [...new Set(own.flatMap((word) => /^(?:--[\w-]+|[a-z]+\d*=)/.exec(word)?.[0] ?? []))],
+        options: [...new Set(compact(own.map((word) => /^(?:--[\w-]+|[a-z]+\d*=)/.exec(word)?.[0])))],
       }
     }
   }
@@ -62,6 +64,6 @@ export function unknownFlag(args: readonly string[], flags: Readonly<Record<stri
     ...(allowNo === true ? [`--no-${name}`] : []),
     ...(char === undefined ? [] : [`-${char}`]),
   ])
-  const typed = args.flatMap((word) => /^(?:--[^\s=]+(?==|$)|-[a-z](?=\S*$))/i.exec(word)?.[0] ?? [])
+  const typed = compact(args.map((word) => /^(?:--[^\s=]+(?==|$)|-[a-z](?=\S*$))/i.exec(word)?.[0]))
   return typed.find((flag) => !spellings.includes(flag))
 }

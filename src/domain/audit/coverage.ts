@@ -46,7 +46,7 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const {guest, service} = subject
   const enabled = enabledJobs(guest, facts)
   const scheduled = enabled.filter((job) => isEverDue(job, facts))
-  const faults = scheduled.flatMap((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts) ?? [])
+  const faults = compact(scheduled.map((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts)))
   if (service?.isScheduled) return faults
   if (scheduled.length > 0) return [...faults, ...disabledJobFaults(guest, scheduled, facts)]
   if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]

@@ -6,6 +6,7 @@ import {shortList} from '../text/lines.js'
 import {homelab, inSequence, type Advice, type Prose} from '../text/advice.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
 import {sharedReason} from './shared-reason.js'
+import {compact} from '../compact.js'
 
 const MAX_NAMES = 4
 
@@ -67,7 +68,7 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
   const findings = [...causes.values()].map((group): AuditFinding => {
     const {advice, code, fix, followUp, severity} = group[0]!
     const reason = sharedReason(group)
-    const guests = [...new Set(group.flatMap(({guest}) => guest ?? []))]
+    const guests = [...new Set(compact(group.map(({guest}) => guest)))]
     const names = guests.map((guest) => guestArgumentFor(guest, all))
     const command = fix?.(names)
     return defined({

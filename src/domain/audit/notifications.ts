@@ -5,13 +5,14 @@ import {homelab} from '../text/advice.js'
 import {enabledJobs} from './coverage.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
 import {warning, type Fault} from './finding.js'
+import {compact} from '../compact.js'
 
 const ROUTE_ERRORS =
   'Under Datacenter > Notifications, route errors to a target that reaches you. The default target needs an email address for root@pam.'
 
 /** Without permission to read the matchers, only the job's own mode is judged. */
 export function notificationFaults({guest}: GuestFacts, facts: AuditFacts): Fault[] {
-  return enabledJobs(guest, facts).flatMap((job) => faultOf(job, guest.node, facts.notifications) ?? [])
+  return compact(enabledJobs(guest, facts).map((job) => faultOf(job, guest.node, facts.notifications)))
 }
 
 function faultOf(job: BackupJob, node: string, setup: NotificationSetup | undefined): Fault | undefined {

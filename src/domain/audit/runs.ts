@@ -13,6 +13,7 @@ import {finishedBackupFaults, withRunErrors} from './run-errors.js'
 import {isAsleep, listingFailure, savedBeforeSleep} from './sleeping.js'
 import {homelab, prose, runOn} from '../text/advice.js'
 import {formatTimeWithZone} from '../time/format.js'
+import {compact} from '../compact.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
@@ -38,7 +39,7 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   if (jobs.length === 0) return []
   const history = facts.nodes.get(guest.node)?.history
   if (history === undefined) {
-    const overdue = jobs.flatMap((job) => overdueWithoutHistory(job, subject, facts) ?? [])
+    const overdue = compact(jobs.map((job) => overdueWithoutHistory(job, subject, facts)))
     return [...overdue, warning('not-checked', `the tasks of ${guest.node} cannot be read`)]
   }
 
@@ -82,7 +83,7 @@ export function ageFaults(subject: GuestFacts, facts: AuditFacts, maxAgeMs: numb
   const savedMs = savedBeforeSleep(subject, facts)
   if (facts.nowMs - savedMs <= maxAgeMs) return []
   // A newer backup may be on a storage that could not be listed.
-  const offline = facts.storages.flatMap(({storage}) => offlineStorage(storage, subject.guest, facts) ?? [])
+  const offline = compact(facts.storages.map(({storage}) => offlineStorage(storage, subject.guest, facts)))
   if (offline.length > 0 && savedMs === 0) return offline
   const fix = newest && backUpNow(newest.storage)
   return [problem('backup-too-old', `no backup from the last ${formatDuration(maxAgeMs / 1000)} was found`, {fix})]

@@ -9,6 +9,7 @@ import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
+import {compact} from '../compact.js'
 
 /** On ZFS, the size of the root file system changes slightly between two requests. */
 const SIZE_TOLERANCE = 0.0005
@@ -44,11 +45,11 @@ export function survivalFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const {guest} = subject
   const jobs = workingJobs(guest, facts)
   const storages = storagesInUse(subject, facts)
-  const unmounted = storages.flatMap((storage) => mountFault(storage, guest, facts) ?? [])
+  const unmounted = compact(storages.map((storage) => mountFault(storage, guest, facts)))
   return [
     ...(unmounted.length > 0 ? unmounted : locationFaults(storages, subject, facts)),
     ...storages.flatMap((storage) => keyFaults(storage, subject, facts)),
-    ...jobs.flatMap(({storage}) => spaceFault(storage, subject, facts) ?? []),
+    ...compact(jobs.map(({storage}) => spaceFault(storage, subject, facts))),
     ...retentionFaults(jobs),
   ]
 }

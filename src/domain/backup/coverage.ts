@@ -44,7 +44,8 @@ export function nodeFolders(config: Readonly<Record<string, unknown>>): string[]
   const given = String(config['args'] ?? '')
     .split(/\s+(?=-)/)
     .filter((option) => /^-(?:drive|fsdev|virtfs)\s(?!.*(?:pflash|readonly=on))/.test(option))
-    .flatMap((option) => /[\s,](?:file|path)=(\/[^\s,]+)/.exec(option)?.[1] ?? [])
+    .map((option) => /[\s,](?:file|path)=(\/[^\s,]+)/.exec(option)?.[1])
+    .filter((path) => path !== undefined)
   return [...Object.keys(config).filter((key) => /^virtiofs\d+$/.test(key)), ...mounted, ...given]
 }
 

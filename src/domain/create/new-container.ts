@@ -8,6 +8,7 @@ import type {StorageNeed} from '../placement/new-guest.js'
 import {DEFAULT_BRIDGE, netValue, type NetSpec} from '../device/net-spec.js'
 import type {Secret} from '../text/secret.js'
 import {rootOptionsIn, type RootOptions} from '../guest-config/root-options.js'
+import {compact} from '../compact.js'
 
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
@@ -63,7 +64,7 @@ function plannedNics({creation, setup}: Disks): NetSpec[] {
 
 /** The bridges of the container's NICs. */
 export function containerBridges(parts: Disks): string[] {
-  return plannedNics(parts).flatMap((net) => net.get('bridge') ?? [])
+  return compact(plannedNics(parts).map((net) => net.get('bridge')))
 }
 
 /** All parameters of `POST /nodes/{node}/lxc` except the VMID (docs/proxmox/guests.md, "Creating a container"). */

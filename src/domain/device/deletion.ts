@@ -59,7 +59,8 @@ export function linkedCloneVmids(base: string, volumes: readonly string[]): numb
   const name = base.split(/[/:]/).at(-1) || base
   return volumes
     .filter((volume) => volume.split(/[/:]/).slice(0, -1).includes(name))
-    .flatMap((volume) => ownerOf(volume) ?? [])
+    .map((volume) => ownerOf(volume))
+    .filter((owner) => owner !== undefined)
 }
 
 /**

@@ -84,7 +84,8 @@ export function disksOf(type: GuestType, settings: GuestSettings): GuestDisk[] {
   return settingKeys(settings)
     .filter((key) => isDiskKey(type, key))
     .sort(diskOrder)
-    .flatMap((key) => diskAt(type, settings, key) ?? [])
+    .map((key) => diskAt(type, settings, key))
+    .filter((disk) => disk !== undefined)
 }
 
 /** Compares the keys of disks for sorting, in the order of `disksOf`. */
@@ -303,5 +304,6 @@ export function bootDisk(config: Readonly<Record<string, unknown>>): string | un
 export function importTargets(options: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(options)
     .filter(([key, value]) => isDiskKey('qemu', key) && String(value).includes('import-from='))
-    .flatMap(([key, value]) => readDisk('qemu', key, String(value)).storage ?? [])
+    .map(([key, value]) => readDisk('qemu', key, String(value)).storage)
+    .filter((storage) => storage !== undefined)
 }

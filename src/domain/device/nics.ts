@@ -87,7 +87,8 @@ export function nicsOf(type: GuestType, settings: GuestSettings): GuestNic[] {
   return settingKeys(settings)
     .filter((key) => /^net\d+$/.test(key))
     .sort(naturalOrder)
-    .flatMap((key) => nicAt(type, settings, key) ?? [])
+    .map((key) => nicAt(type, settings, key))
+    .filter((nic) => nic !== undefined)
 }
 
 /** The NIC with this key, current or pending; undefined if there is none. */

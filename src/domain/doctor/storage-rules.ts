@@ -4,6 +4,7 @@ import {naturalOrder} from '../text/natural-order.js'
 import {formatSize} from '../text/size.js'
 import {homelab} from '../text/advice.js'
 import {type Diagnosis} from './finding.js'
+import {compact} from '../compact.js'
 
 /** A volume as a storage lists it. */
 interface ListedVolume {
@@ -33,7 +34,7 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
     const away = places.filter(({available}) => !available)
     const slow = places.filter(({available, reason}) => available && reason !== undefined)
     const problem = (some: readonly StorageOnNode[], about: Omit<Diagnosis, 'subject'>) => {
-      const [reason] = some.flatMap((entry) => entry.reason ?? [])
+      const [reason] = compact(some.map((entry) => entry.reason))
       const on = some.map(({node}) => node).join(', ')
       return some.length === 0
         ? []

@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {parseChecksum, type Checksum} from './image.js'
 import {fail, type Failure} from '../failure.js'
+import {compact} from '../compact.js'
 
 interface Line {
   readonly algorithm?: string
@@ -21,7 +22,7 @@ export function checksumIn(
   where: string,
   ofOne = false,
 ): Result<Checksum, Failure> {
-  const lines = text.split(/\r?\n/).flatMap((line) => readLine(line) ?? [])
+  const lines = compact(text.split(/\r?\n/).map((line) => readLine(line)))
   const [only, another] = lines
   const found =
     names.map((name) => lines.find((line) => baseName(line.name) === name)).find((line) => line !== undefined) ??
@@ -30,7 +31,7 @@ export function checksumIn(
     return parseChecksum(found.algorithm === undefined ? found.digest : `${found.algorithm}:${found.digest}`)
   }
 
-  const known = lines.flatMap((line) => baseName(line.name) ?? [])
+  const known = compact(lines.map((line) => baseName(line.name)))
   return fail('usage', `no checksum of ${names.join(' or ')} in ${where}`, {
     hint:
       known.length > 0

@@ -73,5 +73,6 @@ function macAddresses(config: Config): string[] {
   return Object.keys(config)
     .filter((key) => /^net\d+$/.test(key))
     .sort()
-    .flatMap((key) => /=((?:[\da-f]{2}:){5}[\da-f]{2})(?:,|$)/i.exec(String(config[key]))?.[1] ?? [])
+    .map((key) => /=((?:[\da-f]{2}:){5}[\da-f]{2})(?:,|$)/i.exec(String(config[key]))?.[1])
+    .filter((mac) => mac !== undefined)
 }

@@ -7,6 +7,7 @@ import {fail, type Failure} from '../failure.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {SourceDisk, SourceNic, SourceVm} from './metadata.js'
 import type {FailureDetails} from '../failure-details.js'
+import {compact} from '../compact.js'
 
 /** The user's choices for the devices of a source, by their slots there. */
 export interface DeviceChoices {
@@ -85,7 +86,7 @@ export function planDevices(vm: SourceVm, choices: DeviceChoices): Result<Planne
   return checkSlots('--net', choices.nets, vm.nics)
     .andThen(() => checkSlots('--disk', choices.storages, vm.disks))
     .andThen(() => checkConnected(unconnectedNics(vm, choices)))
-    .map(() => ({disks: planDisks(vm, choices), nics: vm.nics.flatMap((nic) => planNic(nic, choices) ?? [])}))
+    .map(() => ({disks: planDisks(vm, choices), nics: compact(vm.nics.map((nic) => planNic(nic, choices)))}))
 }
 
 function checkSlots(

@@ -2,6 +2,7 @@ import {isCloudInitVolume} from '../device/disks.js'
 import type {Guest, GuestType} from '../guest.js'
 import type {MoveMode} from './plan.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
+import {compact} from '../compact.js'
 
 /** Preconditions as Proxmox VE reports them. */
 export interface MigrationCheck {
@@ -102,7 +103,7 @@ export function migrationObstacle(
     }
   }
 
-  const attached = disks.flatMap(({key}) => key ?? [])
+  const attached = compact(disks.map(({key}) => key))
   if (type === 'qemu' && check.running && attached.length > 0 && request.localDisks !== true) {
     return {
       reason: `its disks ${attached.join(', ')} are on local storage`,

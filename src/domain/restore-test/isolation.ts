@@ -7,6 +7,7 @@ import {configKind} from '../guest-config/keys.js'
 import {isServerKey} from '../guest-config/server-keys.js'
 import {isoDrives} from './adapt.js'
 import {HARMLESS_RAW_KEYS, isRiskyRawKey} from '../raw-lxc-keys.js'
+import {compact} from '../compact.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -38,7 +39,7 @@ const DISK: Readonly<Record<GuestType, RegExp>> = {
  * disks of other guests. If the list is empty, the guest can be started next to its original.
  */
 export function connections(type: GuestType, vmid: number, config: Config): string[] {
-  return Object.entries(asSavedValues(config)).flatMap(([key, value]) => connection(type, vmid, key, value) ?? [])
+  return compact(Object.entries(asSavedValues(config)).map(([key, value]) => connection(type, vmid, key, value)))
 }
 
 /** True if a network card of the guest is connected. */

@@ -3,6 +3,7 @@ import {failure, type Failure} from '../failure.js'
 import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
 import {formatTimeWithZone} from '../time/format.js'
+import {compact} from '../compact.js'
 
 /** A cautious restore speed: half of a gigabit link. */
 const RESTORE_KIB_PER_SECOND = 50 * 1024
@@ -22,7 +23,7 @@ interface VmidUsers {
  */
 export function reservedVmids({backups, guests, jobs = []}: VmidUsers): Set<number> {
   return new Set([
-    ...[...guests, ...backups].flatMap(({vmid}) => vmid ?? []),
+    ...compact([...guests, ...backups].map(({vmid}) => vmid)),
     ...jobs.flatMap(({exclude, vmids = []}) => [...vmids, ...exclude]),
   ])
 }

@@ -1,4 +1,5 @@
 import {trimmedLines} from '../text/lines.js'
+import {compact} from '../compact.js'
 
 /** Ends systemd's wait for a network, which otherwise holds back the services of a test guest for two minutes. */
 export const SKIP_NETWORK_WAIT = "systemctl stop --no-block '*-wait-online.service'"
@@ -16,8 +17,7 @@ const MAX_NAMED_UNITS = 5
 
 /** Reads the output of `FAILED_UNITS`. Omits the units that cannot work without a network, or in a container. */
 export function parseFailedUnits(output: string): string[] {
-  return trimmedLines(output)
-    .flatMap((line) => FAILED_LINE.exec(line)?.[1] ?? [])
+  return compact(trimmedLines(output).map((line) => FAILED_LINE.exec(line)?.[1]))
     .filter((unit) => !NEEDS_NETWORK.test(unit) && !NEEDS_HOST.test(unit))
     .slice(0, MAX_UNITS)
 }

@@ -1,3 +1,5 @@
+import {compact} from '../compact.js'
+
 /** An important line of a task log. */
 export interface LogLine {
   /** Line number, starting at 1. */
@@ -68,7 +70,7 @@ export function resizeErrorIn(log: readonly string[]): string | undefined {
 }
 
 export function warningsIn(log: readonly string[]): string[] {
-  return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
+  return compact(relevantLogLines(log, false).map(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1]))
 }
 
 function classifyLine(text: string): LogLine['level'] | undefined {

@@ -4,6 +4,7 @@ import type {Grant, Role, SubjectType} from '../../domain/access/grant.js'
 import type {Failure} from '../../domain/failure.js'
 import {asFlag, asNumber, asText, requestChange, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
+import {compact} from '../../domain/compact.js'
 
 /** The access control list: `/access/acl`. */
 export class GrantRepository extends Repository {
@@ -78,4 +79,4 @@ export class GrantRepository extends Repository {
 const namesAt =
   (key: string) =>
   (rows: readonly Fields[]): string[] =>
-    rows.flatMap((row) => asText(row[key]) ?? [])
+    compact(rows.map((row) => asText(row[key])))

@@ -11,6 +11,7 @@ import {
 } from '../../domain/placement/ha-rules.js'
 import {asFlag, asText, requestChange, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
+import {compact} from '../../domain/compact.js'
 
 /** A guest that HA manages. */
 export interface HaMember {
@@ -65,7 +66,7 @@ export class HaRepository extends Repository {
   /** `GET /cluster/ha/resources` */
   members(): ResultAsync<HaMember[], Failure> {
     return requestRows('list the HA resources', () => this.api.cluster.ha.resources.$get()).map((rows) =>
-      rows.flatMap((row) => memberFrom(row) ?? []),
+      compact(rows.map((row) => memberFrom(row))),
     )
   }
 

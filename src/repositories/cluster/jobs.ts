@@ -102,7 +102,7 @@ export class JobRepository extends Repository {
         starttime: Math.floor(after),
         iterations: count,
       }),
-    ).map((rows) => rows.flatMap((row) => asNumber(row.timestamp) ?? []))
+    ).map((rows) => compact(rows.map((row) => asNumber(row.timestamp))))
   }
 
   /** Backup jobs with the VMIDs that they name; jobs of all guests or of a pool name none. */

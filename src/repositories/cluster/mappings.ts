@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {asFlag, asText, requestRows} from '../reply.js'
 import {Repository} from '../repository.js'
+import {compact} from '../../domain/compact.js'
 
 /** A device or directory that guests use by one name on several nodes. */
 export interface ResourceMapping {
@@ -23,7 +24,7 @@ export class MappingRepository extends Repository {
         const entries = (Array.isArray(row['map']) ? row['map'] : []).map((entry) => parsePropertyString(String(entry)))
         return {
           id: asText(row['id']) ?? '',
-          nodes: entries.flatMap((entry) => entry.get('node') ?? []),
+          nodes: compact(entries.map((entry) => entry.get('node'))),
           paths: entries.flatMap((entry) => entry.get('path')?.split(';') ?? []),
           live: asFlag(row['live-migration-capable']),
         }

@@ -4,6 +4,7 @@ import {isRealAddress, type Matcher, type NotificationSetup} from '../../domain/
 import {GrantRepository} from '../access/grants.js'
 import {asFlag, asText, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
+import {compact} from '../../domain/compact.js'
 
 /** The routing of notifications: `/cluster/notifications`. */
 export class NotificationRepository extends Repository {
@@ -53,5 +54,5 @@ function matcherFrom(row: Fields): Matcher {
 }
 
 function textsOf(value: unknown): string[] {
-  return [value].flat().flatMap((item) => asText(item) ?? [])
+  return compact([value].flat().map((item) => asText(item)))
 }

@@ -2,6 +2,7 @@ import {defined} from '../../domain/defined.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import {asFlag, asNumber, asText, type Fields} from '../reply.js'
+import {compact} from '../../domain/compact.js'
 
 type Readers = {readonly [Question in AgentQuery]: (result: unknown) => AgentReplies[Question]}
 
@@ -15,7 +16,7 @@ export const READERS: Readers = {
         type: asText(row.type) ?? '',
         totalBytes: asNumber(row['total-bytes']),
         usedBytes: asNumber(row['used-bytes']),
-        disks: rowsOf(row.disk).flatMap((disk) => asText(disk.dev) ?? []),
+        disks: compact(rowsOf(row.disk).map((disk) => asText(disk.dev))),
       }),
     ),
   'get-host-name': (result) => ({hostname: asText(asRecord(result)['host-name']) ?? ''}),

@@ -140,8 +140,8 @@ function known(value: unknown): string | undefined {
 /** Returns the Ceph OSDs on a disk. -1 means none; releases before 8 report only one OSD. */
 function osdsFrom(row: Fields): number[] | undefined {
   const list = row['osdid-list']
-  const ids = (Array.isArray(list) ? list : [row.osdid])
-    .flatMap((value) => asNumber(value) ?? [])
-    .filter((id) => id >= 0)
+  const ids = compact((Array.isArray(list) ? list : [row.osdid]).map((value) => asNumber(value))).filter(
+    (id) => id >= 0,
+  )
   return ids.length > 0 ? ids : undefined
 }

@@ -17,6 +17,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
+import {compact} from '../../domain/compact.js'
 
 /** Current usage and version of a node. */
 interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
@@ -117,7 +118,7 @@ export class NodeRepository extends Repository {
   bridges(node: string): ResultAsync<string[], Failure> {
     return requestRows(`list the bridges of node ${node}`, () =>
       this.api.nodes.$(node).network.$get({type: 'any_bridge'}),
-    ).map((rows) => rows.flatMap((row) => asText(row.iface) ?? []))
+    ).map((rows) => compact(rows.map((row) => asText(row.iface))))
   }
 
   /** `GET /nodes/{node}/status` (needs Sys.Audit on the node). */
@@ -132,7 +133,7 @@ function detailsFrom(node: string, row: Fields): NodeDetails {
   const memory = asRecord(row.memory)
   const swap = asRecord(row.swap)
   const root = asRecord(row.rootfs)
-  const load = Array.isArray(row.loadavg) ? row.loadavg.flatMap((value) => asNumber(value) ?? []) : []
+  const load = Array.isArray(row.loadavg) ? compact(row.loadavg.map((value) => asNumber(value))) : []
   return defined({
     node,
     // `pve-manager/8.4.1/2a5fa54a8503f96d`

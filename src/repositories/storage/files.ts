@@ -10,6 +10,7 @@ import type {FileContent} from '../../domain/file/file.js'
 import type {Checksum} from '../../domain/file/image.js'
 import type {ByteSource} from '../../domain/text/bytes.js'
 import type {Connection} from '../../proxmox/connection.js'
+import {compact} from '../../domain/compact.js'
 
 export interface FileUpload {
   readonly node: string
@@ -81,7 +82,7 @@ export class VolumeFileRepository extends VolumeApi {
         const answering = asText(members.find((row) => row.type === 'node' && asFlag(row.local))?.name)
         return {
           ...(answering !== undefined && {answering}),
-          reachable: this.connection.endpoints.list().flatMap(({node}) => node ?? []),
+          reachable: compact(this.connection.endpoints.list().map(({node}) => node)),
         }
       }),
     )

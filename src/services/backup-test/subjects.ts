@@ -14,6 +14,7 @@ import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
 import {wasSkipped} from '../../domain/cluster/stalled.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 /** A guest and the backup to test. */
 export interface Subject {
@@ -54,7 +55,7 @@ export class SubjectService extends Service {
 
       const hasOnlyBackups = backups.length > 0 && names.length === 0
       const guests = hasOnlyBackups ? [] : yield* pve.service(GuestService).select(undefined, {...choice, names})
-      const vmids = [...guests, ...backups].flatMap(({vmid}) => vmid ?? [])
+      const vmids = compact([...guests, ...backups].map(({vmid}) => vmid))
       const facts = yield* pve.service(BackupAuditService).collect({vmids})
       const subjects = facts.audited
         .filter(({guest}) => guests.some(({vmid}) => vmid === guest.vmid))

@@ -7,6 +7,7 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {AddressService} from '../guest/addresses.js'
+import {compact} from '../../domain/compact.js'
 
 /**
  * Fails with `refused` if the login's host is a static or reported address of this running guest, as for a reverse
@@ -16,7 +17,7 @@ export async function checkNotOwnConnection(pve: Pve, guest: Guest): Promise<Res
   const url = pve.connection.endpoints.current?.url
   if (url === undefined) return ok()
   const resolved = await pve.externalNetwork.resolve(new URL(url).hostname.replaceAll(/[[\]]/g, ''))
-  const ofLogin = resolved.flatMap((address) => parseIp(address) ?? []).filter((ip) => !isLoopback(ip))
+  const ofLogin = compact(resolved.map((address) => parseIp(address))).filter((ip) => !isLoopback(ip))
   if (ofLogin.length === 0) return ok()
 
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr({})

@@ -44,6 +44,7 @@ import {parseNics} from '../../domain/guest/address.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
+import {compact} from '../../domain/compact.js'
 
 export const OTHER_STORAGE = prose`Choose a storage for the disks with --storage. See: ${homelab`proxmox storage list`}`
 
@@ -71,7 +72,7 @@ export class RestorePreparation extends Service {
       const resources = yield* this.cluster.current({storages})
       const request = yield* withTarget(asked, backup, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
-      const unknown = storages.flatMap((storage) => unknownStorage(storage, resources.storages) ?? [])[0]
+      const unknown = compact(storages.map((storage) => unknownStorage(storage, resources.storages)))[0]
       if (unknown !== undefined) return err(unknown)
       const text = yield* this.#backups.config(backup.node, backup.volume)
       if (backup.uploaded && hasHiddenSettings(type, text)) return err(editedUpload(backup))

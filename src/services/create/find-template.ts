@@ -6,6 +6,7 @@ import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 /**
  * Finds a template by VMID or name. Templates on different nodes can share a name; all are returned, because any of
@@ -46,7 +47,7 @@ export function findTemplate(
     })
   }
 
-  const names = guests.filter((guest) => guest.template && guest.type === type).flatMap(({name}) => name ?? [])
+  const names = compact(guests.filter((guest) => guest.template && guest.type === type).map(({name}) => name))
   const nameless = namelessHint(guests, type)
   return fail('not-found', `template "${nameOrId}" not found`, {
     hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, seeTemplates)}`,

@@ -5,6 +5,7 @@ import type {Guest} from '../../domain/guest.js'
 import {isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
 import {Service} from '../service.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {compact} from '../../domain/compact.js'
 
 /** Limits the requests that look for an unused VMID outside a configured range. */
 const MAX_SKIPPED = 100
@@ -30,7 +31,7 @@ export class VmidPicker extends Service {
     requests: readonly VmidRequest[],
     guests: readonly Pick<Guest, 'vmid'>[],
   ): Promise<Result<number[], Failure>> {
-    const used = new Set([...this.#given, ...[...guests, ...requests].flatMap(({vmid}) => vmid ?? [])])
+    const used = new Set([...this.#given, ...compact([...guests, ...requests].map(({vmid}) => vmid))])
     const vmids: number[] = []
     let next: number | undefined
     for (const {span, vmid} of requests) {

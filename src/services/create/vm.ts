@@ -29,7 +29,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
       : pve.service(ReleaseGate).require('--upgrade', '8.0', 'Omit the option, or use a file with --cicustom'),
   addresses: ({cloudInit, hardware}) => [
     ...staticAddresses(cloudInit),
-    ...[hardware.firstNic, ...hardware.nets].flatMap((net) => net?.get('macaddr') ?? []),
+    ...compact([hardware.firstNic, ...hardware.nets].map((net) => net?.get('macaddr'))),
   ],
   countUp: (request, offset) =>
     countUpCloudInit(request.cloudInit, offset).map((cloudInit) => ({...request, cloudInit})),

@@ -29,6 +29,7 @@ import {StorageCheck} from '../storage/check.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {compact} from '../../domain/compact.js'
 
 interface DiskMove {
   readonly storage: string
@@ -53,7 +54,7 @@ export class DiskService extends Service {
     return this.changes.open(type, nameOrId).andThen(({guest, settings}) => {
       const disks = disksOf(type, settings)
       const unmeasured = disks.filter((disk) => disk.unused && disk.sizeBytes === undefined)
-      const storages = [...new Set(unmeasured.flatMap(({storage}) => storage ?? []))]
+      const storages = [...new Set(compact(unmeasured.map(({storage}) => storage)))]
       return ResultAsync.combine(
         storages.map((storage) => this.storages.volumesOf(guest.node, storage, guest.vmid).orElse(() => okAsync([]))),
       ).map((lists) => {

@@ -21,6 +21,7 @@ import {EntryRepository, type EntryRequest, type FoundEntry} from '../../reposit
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
+import {compact} from '../../domain/compact.js'
 
 export interface EntryChange extends TaskResult {
   /** Absent for kinds that have only a single entry. */
@@ -214,10 +215,7 @@ export class EntryService extends Service {
     return this.entries.list(kind, place).andThen((all) => {
       const found = all.find(({entry}) => isNamed(kind, entry, id))
       if (found !== undefined) return this.entries.read(kind, place, found.row)
-      const near = closest(
-        id,
-        all.flatMap(({entry}) => entry.id ?? []),
-      )
+      const near = closest(id, compact(all.map(({entry}) => entry.id)))
       return fail('not-found', `${kind.noun} "${id}" not found`, {
         isDefinite: true,
         hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox ${kind.topic.split(' ')} list`}`,

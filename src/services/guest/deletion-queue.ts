@@ -6,6 +6,7 @@ import type {ApplyOptions} from '../operation/plan.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
+import {compact} from '../../domain/compact.js'
 
 /** Resolves when a deletion has returned: with its UPID if it did not wait for its task. */
 type Deletion = Promise<string | undefined>
@@ -26,7 +27,7 @@ export class DeletionQueue extends Service {
     options: ApplyOptions,
     remove: () => PromiseLike<Result<T, Failure>>,
   ): Promise<Result<T, Failure>> {
-    const storages = new Set(volumes.flatMap(({volume}) => storageOf(volume) ?? []))
+    const storages = new Set(compact(volumes.map(({volume}) => storageOf(volume))))
     const earlier = new Map([...this.#lastByStorage].filter(([storage]) => storages.has(storage)))
     const removed = Promise.resolve(this.waitFor(earlier, options)).then<Result<T, Failure>>((waited) =>
       waited.isErr() ? err(waited.error) : remove(),

@@ -16,6 +16,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {isAgentSilent} from './wait-checks.js'
+import {compact} from '../../domain/compact.js'
 
 export interface HostKeys {
   readonly instance: GuestInstance
@@ -77,7 +78,7 @@ export class HostKeyService extends Service {
   private nodeAddresses(): PromiseLike<string[]> {
     this.#nodeAddresses ??= this.cluster
       .status()
-      .map(({members}) => members.flatMap(({ip}) => ip ?? []))
+      .map(({members}) => compact(members.map(({ip}) => ip)))
       .unwrapOr([])
       .then(async (reported) => {
         const endpoints = this.pve.connection.endpoints.list()

@@ -17,6 +17,7 @@ import {inParallel, Readers} from '../resource/read.js'
 import {titleOf, type ResourceReport} from '../resource/report.js'
 import {kindNamed, kindOf} from '../resource/stages.js'
 import {Service} from '../service.js'
+import {compact} from '../../domain/compact.js'
 
 /** How to handle settings that were changed again after the recorded command. */
 type OnConflict = 'fail' | 'overwrite' | 'skip'
@@ -59,10 +60,10 @@ export class HistoryUndoService extends Service {
       const reversals: Reversal[] = []
       for (const result of await inParallel(changes, (change) => reversalOf(change, onConflict, reader)))
         reversals.push(yield* result)
-      const conflicts = reversals.flatMap(({conflict}) => conflict ?? [])
+      const conflicts = compact(reversals.map(({conflict}) => conflict))
       if (onConflict === 'fail' && conflicts.length > 0) return conflictFailure(record, conflicts)
 
-      const desired = reversals.flatMap((reversal) => reversal.desired ?? [])
+      const desired = compact(reversals.map((reversal) => reversal.desired))
       const plan = yield* engine.plan(desired, {...settings, undoOf: Date.parse(record.startedAt)})
       return ok({...plan, preview: {resources: withSkipped(plan.preview.resources, reversals)}})
     })

@@ -13,6 +13,7 @@ import type {GuestCreateRequest} from '../create/request.js'
 import type {Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {VmImportMaker, type CheckedImport} from './maker.js'
+import {compact} from '../../domain/compact.js'
 
 export interface VmImportRequest extends Omit<GuestCreateRequest, 'name'> {
   /** Undefined: the name of the source, reduced to a DNS name. */
@@ -86,10 +87,10 @@ function checkedImport({choices, ...request}: VmImportRequest): Result<CheckedIm
 
 const IMPORTS: GuestKind<CheckedImport> = {
   type: 'qemu',
-  addresses: ({devices}) => devices.nics.flatMap(({spec}) => spec.get('macaddr') ?? []),
+  addresses: ({devices}) => compact(devices.nics.map(({spec}) => spec.get('macaddr'))),
   storages: ({devices, source, workingStorage}) => [
     source.storage,
-    ...devices.disks.flatMap(({storage}) => storage ?? []),
+    ...compact(devices.disks.map(({storage}) => storage)),
     ...(workingStorage === undefined ? [] : [workingStorage]),
   ],
   needsDefaultStorage: ({devices}) => devices.disks.some(({storage}) => storage === undefined),

@@ -23,6 +23,7 @@ import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {ImportSourceService} from './sources.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 
 export interface CheckedImport extends GuestCreateRequest, PlannedImport {}
 
@@ -55,7 +56,7 @@ export class VmImportMaker extends Service {
       (refused) => bestNode(requirements, resources, refused),
       (place) => place.node,
       (node) => ({
-        bridges: devices.nics.flatMap(({spec}) => spec.get('bridge') ?? []),
+        bridges: compact(devices.nics.map(({spec}) => spec.get('bridge'))),
         devices: [],
         starts: request.start,
         storages: storagesOn(node).unwrapOr(undefined)?.needs ?? [],

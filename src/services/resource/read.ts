@@ -7,6 +7,7 @@ import {ReleaseSchema, ClusterReader} from '../../repositories/resource/reader.j
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import type {Gap, ResourceKind} from './kind.js'
+import {compact} from '../../domain/compact.js'
 
 /** A resource, or a part of a kind, that could not be read. */
 export interface Unreadable {
@@ -70,7 +71,7 @@ export async function readAll(
     answer: await kind.read(reader, id),
   }))
   return {
-    resources: answers.flatMap(({answer}) => answer.unwrapOr(undefined) ?? []),
+    resources: compact(answers.map(({answer}) => answer.unwrapOr(undefined))),
     unreadable: [
       ...listings.flatMap(({gaps, kind: {kind}}) => gaps.map((failure) => ({kind, failure}))),
       ...answers.flatMap(({answer, id, kind}) => (answer.isErr() ? [{kind, id, failure: answer.error}] : [])),

@@ -11,6 +11,7 @@ import {inParallel, readAll, Readers} from './read.js'
 import {assessReferences} from './references.js'
 import {fileKeyOf, titleOf, unknownReport, type ResourceReport} from './report.js'
 import {isNested, kindOf, KINDS} from './stages.js'
+import {compact} from '../../domain/compact.js'
 
 /** A comparison with the assessment of its change. */
 export interface Checked extends Comparison {
@@ -41,9 +42,9 @@ export function surveyCluster(
     yield* requireDistinct(comparisons)
     const rest = await surveyRest(comparisons, unknown, reading, showsUnmanaged)
     const all = [...rest.comparisons, ...rest.pruned]
-    const context = {...reading, changes: all.flatMap(({change}) => change ?? []), described: desired}
+    const context = {...reading, changes: compact(all.map(({change}) => change)), described: desired}
     const checked = await inParallel(all, (comparison) => assess(comparison, context))
-    const changes = checked.flatMap(({change}) => change ?? [])
+    const changes = compact(checked.map(({change}) => change))
     return ok({context: {...context, changes}, checked, others: [...unknown, ...rest.reports]})
   })
 }

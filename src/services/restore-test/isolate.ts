@@ -10,6 +10,7 @@ import {setArgv} from '../node/node-shell.js'
 import {ConfigService} from '../guest-config/config.js'
 import {onNode, type TestAccess} from './scripts.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
+import {compact} from '../../domain/compact.js'
 
 /** What became of the unknown keys of a test guest. */
 export interface Isolation {
@@ -56,7 +57,7 @@ export function isolateGuest(
       Object.fromEntries(Object.entries(config).filter(([key]) => !allowed.has(key))),
     )
     if (found.length > 0) {
-      const reasons = [...found, ...refused.flatMap((key) => obstacles.get(key) ?? [])]
+      const reasons = [...found, ...compact(refused.map((key) => obstacles.get(key)))]
       return fail(
         'refused',
         `${guestLabel(guest)} was not started, because it is not isolated: ${reasons.join('; ')}`,

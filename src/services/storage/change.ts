@@ -27,6 +27,7 @@ import {StorageService, type StorageReport} from './storages.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
 
 /** Passwords and keys, which are read only when the change is made. */
 export interface StorageSecrets {
@@ -254,7 +255,7 @@ export class StorageChangeService extends Service {
   }
 
   #supported(values: StorageValues): ResultAsync<void, Failure> {
-    const gates = Object.keys(values).flatMap((option) => releaseOf(option) ?? [])
+    const gates = compact(Object.keys(values).map((option) => releaseOf(option)))
     if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? '')))
       gates.push({what: 'content "import"', since: '8.3'})
     return gates.reduce<ResultAsync<void, Failure>>(

@@ -12,6 +12,7 @@ import {fanOut} from '../operation/fan-out.js'
 import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 import {Service} from '../service.js'
 import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 
 interface VolumeSum {
   readonly count: number
@@ -91,7 +92,7 @@ export class StorageUsageService extends Service {
         .map((nodeStorage) => usageOf(nodeStorage, definitions, states.get(nodeStorage.node)))
         .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node)),
       guests: guestUsages(listed, resources.guests),
-      failed: listed.flatMap(({error}) => error ?? []),
+      failed: compact(listed.map(({error}) => error)),
       offline: offlineStorages(definitions, resources),
     }
   }
@@ -185,7 +186,8 @@ function guestUsages(listed: readonly Listed[], guests: readonly Guest[]): Guest
       const backups = entries.flatMap(({volume}) => (volume.content === 'backup' ? [volume] : []))
       const newest = backups
         .filter(({notes, volume}) => !isSafetyCopy(volume, notes))
-        .flatMap(({createdAt}) => createdAt ?? [])
+        .map(({createdAt}) => createdAt)
+        .filter((time) => time !== undefined)
         .sort()
         .at(-1)
       return {

@@ -3,6 +3,7 @@ import {otherNodes, readNodePriorities} from '../../domain/placement/ha-rules.js
 import type {Resource} from './resources.js'
 import type {ServiceRecord} from './records.js'
 import type {World} from '../kernel/world.js'
+import {compact} from '../../domain/compact.js'
 
 /** The preferred nodes of a service by priority, and whether it may run on others. */
 interface Wish {
@@ -103,7 +104,7 @@ function withAffinity(
       .split(',')
       .filter((other) => other !== sid)
     // A migrating service counts on its target. Otherwise a companion that arrives first would be sent back.
-    const occupied = new Set(others.flatMap((other) => services[other]?.target ?? services[other]?.node ?? []))
+    const occupied = new Set(compact(others.map((other) => services[other]?.target ?? services[other]?.node)))
     const fitting = result.filter((node) => occupied.has(node) === (rule['affinity'] === 'positive'))
     if (rule['affinity'] === 'negative') result = fitting
     else if (occupied.size > 0 && fitting.length > 0) result = fitting

@@ -4,6 +4,7 @@ import {addUefi, dnsCharacters, type ImportMetadata} from './metadata.js'
 
 import type {Document, Element} from '@xmldom/xmldom'
 import type {VolumeRecord} from '../kernel/state.js'
+import {compact} from '../../domain/compact.js'
 
 /** How many bytes at the start of an uploaded or downloaded file are searched for a descriptor. */
 export const HEAD_BYTES = 1024 ** 2
@@ -66,7 +67,7 @@ export async function ovfMetadata({format, inside, storage, volid}: VolumeRecord
     net: {},
     warnings: format === 'ova' ? [{type: 'ova-needs-extracting'}] : [],
   }
-  const disks = ofType(RESOURCE.disk).flatMap((item) => diskOf(document, item) ?? [])
+  const disks = compact(ofType(RESOURCE.disk).map((item) => diskOf(document, item)))
   const folder = format === 'ova' ? volid : `${storage}:import`
   // A slot does not include the controller, so a disk on a second controller silently replaces one on the first.
   for (const {file, size, slot} of disks)

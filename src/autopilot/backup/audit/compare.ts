@@ -7,6 +7,7 @@ import {defined} from '../../../domain/defined.js'
 import type {AuditedFault, StoredFinding} from '../../core/state/catalog-records.js'
 import type {FindingChanges} from '../catalog/findings.js'
 import {NO_JOB} from './scope.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The guests and jobs for which an audit can neither open nor resolve a finding. */
 interface AuditGaps {
@@ -31,7 +32,7 @@ export function findGaps(facts: AuditFacts, detected: readonly Fault[]): AuditGa
   const unknown = detected.filter(({code}) => UNKNOWN_CODES.has(code))
   const unlisted = facts.audited.filter((subject) => mayHaveUnlistedBackups(subject, facts))
   return {
-    uncheckedVmids: new Set([...unknown, ...unlisted].flatMap(({guest}) => guest?.vmid ?? [])),
+    uncheckedVmids: new Set(compact([...unknown, ...unlisted].map(({guest}) => guest?.vmid))),
     runningJobs: runningJobs(facts, detected),
     lacksRuns: facts.storages.length === 0 || [...facts.nodes.values()].some(({history}) => history === undefined),
   }

@@ -10,6 +10,7 @@ import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.
 import {causeOf} from './compare.js'
 import {isSilent, NO_JOB, serviceOfGuest} from './scope.js'
 import {makesBackups} from '../catalog/audited.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Alerts are read on a phone. */
 const MAX_MESSAGES = 3
@@ -45,7 +46,7 @@ function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFau
     return prose`To copy the backups to another machine: ${homelab`autopilot add copy`}`
   // The audit cannot suggest this command, because it does not know the names of services.
   if (code === 'first-backup-pending' && job === undefined) {
-    const services = faults.flatMap(({service}) => service ?? [])
+    const services = compact(faults.map(({service}) => service))
     return prose`To make it now: ${homelab`autopilot backup run ${services}`}`
   }
 
@@ -72,7 +73,7 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
 function commonOutages(faults: readonly Fault[], facts: AuditFacts): string[] {
   const [first = [], ...others] = faults.map((fault) => possibleOutages(fault, facts))
   const common = first.filter((outage) => others.every((outages) => outages.includes(outage)))
-  const locks = faults.flatMap((fault) => lockBehind(fault) ?? [])
+  const locks = compact(faults.map((fault) => lockBehind(fault)))
   return locks.length === faults.length ? [...common, ...locks] : common
 }
 

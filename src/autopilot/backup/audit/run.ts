@@ -26,6 +26,7 @@ import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
 import {serviceOfGuest} from './scope.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Times are in ms since 1970, by the server's clock. */
 interface LastAudit {
@@ -177,7 +178,7 @@ function isRunning({state}: TaskSummary): boolean {
 
 /** The times at which the next run of each job would count as missed, in ms since 1970. */
 function runDeadlines({jobs = [], nodes, nowMs}: AuditFacts): number[] {
-  const histories = [...nodes.values()].flatMap(({history}) => history ?? [])
+  const histories = compact([...nodes.values()].map(({history}) => history))
   return histories.flatMap(({runs, timeZone}) =>
     jobs
       .filter(({enabled, id}) => enabled && runs.has(id))

@@ -11,6 +11,7 @@ import {
 } from '../../core/settings/storage-setting.js'
 import type {FindingDraft} from '../../core/state/catalog-records.js'
 import {serviceOfGuest} from './scope.js'
+import {compact} from '../../../domain/compact.js'
 
 interface StorageFacts {
   readonly guests: readonly Guest[]
@@ -34,7 +35,7 @@ export function storageSettingFindings(autopilot: Autopilot, {guests, isRemoved,
   }
 
   const isSavedTwice = (guest: Guest, storage: string): boolean => {
-    const jobStorages = jobs.filter((job) => guestsOfJob(job, [guest]).length > 0).flatMap((job) => job.storage ?? [])
+    const jobStorages = compact(jobs.filter((job) => guestsOfJob(job, [guest]).length > 0).map((job) => job.storage))
     const unplanned = jobStorages.filter((other) => !copies.some((copy) => copy.backup.storage === other))
     return !jobStorages.includes(storage) && unplanned.some((other) => !isRemoved(other))
   }

@@ -1,6 +1,7 @@
 import {keepsAll, KEEP_RULES, type KeepRule, type Retention} from '../../../domain/backup/retention.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The days between two backups that a retention rule keeps. */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
@@ -69,7 +70,7 @@ export function estimateStorageNeed(
   const backupBytes = sizeBytes * compression
   // Leave out the oldest backup, in which all data may have been new, and the largest addition, which may have been a
   // one-time import.
-  const additions = history.slice(1).flatMap(({addedBytes}) => addedBytes ?? [])
+  const additions = compact(history.slice(1).map(({addedBytes}) => addedBytes))
   const usual = additions.toSorted((a, b) => a - b).slice(0, -1)
   return usual.length === 0
     ? {sizeBytes, backupBytes, changedBytes: backupBytes * ASSUMED_CHANGE.files, changes: 'assumed'}

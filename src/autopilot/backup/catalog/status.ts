@@ -29,6 +29,7 @@ import {hasDeclaredStop} from '../../monitoring/stops.js'
 import {channelWarnings} from '../../notifications/channel-failures.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
+import {compact} from '../../../domain/compact.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 interface Evidence {
@@ -208,7 +209,7 @@ export function serviceStatus(
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: healthState,
         checkedAt: health && iso(health.checkedAt),
-        certificateWarnings: nonEmpty(ownCertificates.flatMap(({problem}) => problem ?? [])),
+        certificateWarnings: nonEmpty(compact(ownCertificates.map(({problem}) => problem))),
         alertWarnings,
         guest: service.guestName,
         problem: problems[0] ?? doubt,

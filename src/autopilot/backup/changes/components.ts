@@ -74,7 +74,7 @@ export function holdsData({holds = []}: FindingDraft): boolean {
  */
 export function inspectComponents(context: ComponentContext): FindingDraft[] {
   const {components, open, previous} = context
-  const lasting = open.flatMap((finding) => continued(finding, context) ?? [])
+  const lasting = compact(open.map((finding) => continued(finding, context)))
   const isReported = (name: string) => lasting.some((finding) => componentOf(finding) === name)
   const present = components.map((component) => {
     if (component.problem !== undefined) return problemFinding(component, context)

@@ -12,6 +12,7 @@ import {pathOf, type Tree} from './trees.js'
 import type {VitalLoss} from './vital.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 import {prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
@@ -94,7 +95,7 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
 function backupToHold(path: string, {earlier, losses}: Comparison, {comparisonWith, open}: InspectionContext): Hold {
   const lost = losses.filter(({file}) => isWithin(file.path, path))
   const held = open.flatMap(({holds = [], code}) => (code === 'files-lost' ? holds : []))
-  const backups = new Set(held.flatMap((hold) => comparisonWith(hold)?.earlier ?? []))
+  const backups = new Set(compact(held.map((hold) => comparisonWith(hold)?.earlier)))
   return [...backups].findLast((backup) => lost.every(({file}) => contains(backup, file))) ?? earlier
 }
 

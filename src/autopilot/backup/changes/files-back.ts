@@ -6,6 +6,7 @@ import type {InspectionContext} from './context.js'
 import {withoutSuffix} from './paths.js'
 import {MIN_FILES} from './trees.js'
 import {pathOfSubject} from './wording.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Returns the notices about files that the new backup ends. */
 export function endedNotices(notices: readonly StoredFinding[], context: InspectionContext): StoredFinding[] {
@@ -41,7 +42,7 @@ function damageTest(
   {comparisonWith}: InspectionContext,
 ): (file: FileEntry) => boolean {
   const tree = pathOfSubject(subject)
-  const backups = holds.filter(({time}) => time < later.time).flatMap((hold) => comparisonWith(hold)?.earlier ?? [])
+  const backups = compact(holds.filter(({time}) => time < later.time).map((hold) => comparisonWith(hold)?.earlier))
   return ({modifiedAt = 0, path}) => {
     // A version that was written after the report may be the user's work.
     if (!isWithin(path, tree) || modifiedAt * 1000 > openedAt) return false
@@ -120,7 +121,7 @@ export function repairTest(
   const tree = pathOfSubject(subject)
   const latest = previousFiles(context)
   // A comparison with the held backup itself involves no damaged versions.
-  const comparisons = holds.filter(({run}) => run !== latest?.run).flatMap((hold) => context.comparisonWith(hold) ?? [])
+  const comparisons = compact(holds.filter(({run}) => run !== latest?.run).map((hold) => context.comparisonWith(hold)))
   const isRepaired = (path: string, {earlier, hasSameContents}: Comparison): boolean => {
     const original = earlier.files.get(path) ?? earlier.files.get(withoutSuffix(path))
     if (original === undefined) return false

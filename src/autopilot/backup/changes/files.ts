@@ -12,6 +12,7 @@ import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './s
 import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
 import {vitalLosses, withoutRotated} from './vital.js'
 import {holdOf, pathOfSubject} from './wording.js'
+import {compact} from '../../../domain/compact.js'
 
 const WEEK_MS = 7 * DAY_MS
 
@@ -100,7 +101,7 @@ function changesToCheck(
   context: InspectionContext,
 ): Comparison[] {
   const {comparisonWith, open} = context
-  const comparisonsOf = (holds: readonly Hold[] = []) => holds.flatMap((hold) => comparisonWith(hold) ?? [])
+  const comparisonsOf = (holds: readonly Hold[] = []) => compact(holds.map((hold) => comparisonWith(hold)))
   const covered = componentFindings
     .filter((draft) => holdsData(draft))
     .flatMap((draft) => pathsOfFinding(draft, context))

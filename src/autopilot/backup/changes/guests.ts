@@ -5,6 +5,7 @@ import type {InspectionContext} from './context.js'
 import {MAX_BASELINE_AGE_MS, MAX_PAUSE_MS} from './small-losses.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
 import {prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * A guest backup counts as shrunk if it is smaller than this fraction of an earlier one. Sizes normally vary by a few
@@ -43,7 +44,7 @@ function areDisjoint(before: readonly string[], after: readonly string[]): boole
 }
 
 function uidsOf(components: readonly Component[]): string[] {
-  return components.flatMap(({uid}) => uid ?? [])
+  return compact(components.map(({uid}) => uid))
 }
 
 function identifiersOf(components: readonly Component[]): string[] {
@@ -59,7 +60,7 @@ export function inspectSize(
   history: GuestHistory,
   sizeBytes: number,
 ): {findings: FindingDraft[]; history: GuestHistory} {
-  const baselines = history.baselines.flatMap(({run}) => earlier.find((receipt) => receipt.run === run) ?? [])
+  const baselines = compact(history.baselines.map(({run}) => earlier.find((receipt) => receipt.run === run)))
   const [largest] = [...baselines, ...(previous === undefined ? [] : [previous])]
     .filter((receipt) => sizeBytes < receipt.sizeBytes * NORMAL_SHARE)
     .sort((a, b) => b.sizeBytes - a.sizeBytes)

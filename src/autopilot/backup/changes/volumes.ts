@@ -11,6 +11,7 @@ import {FileTable} from './file-table.js'
 import type {InspectionInput} from './input.js'
 import {isStoredIn} from './rows.js'
 import {pathOfSubject} from './wording.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Maps folders to their new paths. */
 type Renames = ReadonlyMap<string, string>
@@ -125,7 +126,7 @@ function lastingRule({holds, ignore}: FindingDraft, labels: Renames, input: Insp
 }
 
 function enginesIn(volume: string, components: readonly Component[]): string[] {
-  return components.filter((other) => isStoredIn(other, [volume])).flatMap(({database}) => database?.engine ?? [])
+  return compact(components.filter((other) => isStoredIn(other, [volume])).map(({database}) => database?.engine))
 }
 
 /** Returns the name of a mount in the config file, such as `redis:/data`. */

@@ -12,6 +12,7 @@ import {PRIMARY} from '../../core/settings/target.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {joinProse, mapText, prose, type Prose} from '../../../domain/text/advice.js'
 import {formatTime} from '../../../domain/time/format.js'
+import {compact} from '../../../domain/compact.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 
@@ -71,7 +72,7 @@ export function planText(plan: RecoveryPlan): Prose {
         ? `Guests with backups on storage ${request.source.storage}`
         : `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
       ...section('Problems', problems.map(noteLine)),
-      ...section('Cannot be restored', [...services.flatMap(({reason}) => reason ?? []), ...failures].map(noteLine)),
+      ...section('Cannot be restored', [...compact(services.map(({reason}) => reason)), ...failures].map(noteLine)),
       ...section('Guests may be missing', unsearched.map(noteLine)),
       ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
       ...section('Existing files that will be kept', services.flatMap(keptLine)),

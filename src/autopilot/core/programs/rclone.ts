@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {Result} from 'neverthrow'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Programs} from './program.js'
+import {compact} from '../../../domain/compact.js'
 
 type Variables = Readonly<Record<string, string>>
 
@@ -111,7 +112,7 @@ export class RcloneRemotes {
     const own = prefixOf(remote)
     const others = [
       ...this.#sections().map((section) => prefixOf(SECTION.exec(section)?.[1] ?? '')),
-      ...Object.keys(this.variables).flatMap((name) => /^(RCLONE_CONFIG_.+_)TYPE$/.exec(name)?.[1] ?? []),
+      ...compact(Object.keys(this.variables).map((name) => /^(RCLONE_CONFIG_.+_)TYPE$/.exec(name)?.[1])),
     ]
     return variable.startsWith(own) && !others.some((other) => other.length > own.length && variable.startsWith(other))
   }

@@ -6,6 +6,7 @@ import {findGuestsByName, guestLabel, topicOf, type Guest} from '../../../domain
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
 import {prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
 export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'>
@@ -186,7 +187,7 @@ function withServiceNames(
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const listedNames = listed.flatMap(({name, storedAs = name}) => [name, storedAs])
-  const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listedNames])
+  const taken = new Set([...compact(guests.map(({service}) => service)), ...listedNames])
   const named = guests.map((guest): KnownGuest => {
     const {listedAs: _, ...rest} = guest
     const listedAs = listed.find(({name}) => owners.get(name) === guest)?.name

@@ -14,6 +14,7 @@ import {
   type StoredHistory,
 } from './catalog-records.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
@@ -246,9 +247,7 @@ export class Catalog {
   /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
   findings(service?: string): StoredFinding[] {
     const sql = 'select finding from findings where service = coalesce(?, service)'
-    return this.database
-      .all(sql, service ?? null)
-      .flatMap((row) => parseJson<FindingRecord>(row['finding']) ?? [])
+    return compact(this.database.all(sql, service ?? null).map((row) => parseJson<FindingRecord>(row['finding'])))
       .map((record) => fromRecord(withAdvice(record)))
       .sort((a, b) => a.openedAt - b.openedAt)
   }

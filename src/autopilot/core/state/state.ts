@@ -465,7 +465,8 @@ export class AutopilotState implements ValueStore {
   guests(): KnownGuest[] {
     return this.database
       .all('select guest from guests order by rowid')
-      .flatMap((row) => parseJson<KnownGuest>(row['guest']) ?? [])
+      .map((row) => parseJson<KnownGuest>(row['guest']))
+      .filter((guest) => guest !== undefined)
   }
 
   setGuests(guests: readonly KnownGuest[]): void {

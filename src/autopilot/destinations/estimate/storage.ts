@@ -22,6 +22,7 @@ import {measureDeduplication, type Deduplication} from './deduplication.js'
 import {GuestSizes} from './guests.js'
 import {METHODS, recommend, type Methods} from './recommendation.js'
 import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
+import {compact} from '../../../domain/compact.js'
 
 export interface ServiceEstimate extends Methods {
   readonly service: string
@@ -86,9 +87,9 @@ export class StorageEstimates {
     const destinations = await forecastDestinations(this.autopilot, this.#needs)
     const deduplication = isQuick
       ? []
-      : destinations.flatMap((forecast) => measureDeduplication(this.autopilot, forecast) ?? [])
+      : compact(destinations.map((forecast) => measureDeduplication(this.autopilot, forecast)))
     const rooms = await this.#rooms(estimates)
-    const warnings = destinations.flatMap((forecast) => spaceWarning(forecast) ?? [])
+    const warnings = compact(destinations.map((forecast) => spaceWarning(forecast)))
     const advice = [
       ...rooms.filter(({missingBytes}) => missingBytes !== undefined).map(shortageText),
       ...warnings.map(({message}) => `Keep fewer backups or use a larger disk, because ${message}.`),

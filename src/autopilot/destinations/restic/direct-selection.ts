@@ -10,6 +10,7 @@ import {literalPattern, patternsBelow} from '../../core/programs/tar.js'
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {ResticExit} from './restic.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The exit code of `restic backup` if some files could not be read. */
 export const INCOMPLETE = 3
@@ -65,7 +66,7 @@ export function skippedFiles(
   {code, failure, stderr}: ResticExit,
   startedAt: number,
 ): Result<Map<string, string | undefined>, Failure> {
-  const errors = code === INCOMPLETE ? trimmedLines(stderr).flatMap((line) => parseJson(line, unreadSchema) ?? []) : []
+  const errors = code === INCOMPLETE ? compact(trimmedLines(stderr).map((line) => parseJson(line, unreadSchema))) : []
   if (failure !== undefined && errors.length === 0) return err(failure)
   const skipped = errors.filter(({error, item}) => {
     // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was offline.

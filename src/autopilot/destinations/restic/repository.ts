@@ -13,6 +13,7 @@ import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 import {prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000
@@ -274,7 +275,7 @@ function readSnapshots(restic: Restic): ResultAsync<SnapshotRecord[], Failure> {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
     if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
     // Skip malformed snapshots, so that the valid ones are still listed.
-    return ok((values ?? []).flatMap((value) => snapshotSchema.safeParse(value).data ?? []))
+    return ok(compact((values ?? []).map((value) => snapshotSchema.safeParse(value).data)))
   })
 }
 

@@ -4,6 +4,7 @@ import {dumpFolder} from './capture-server.js'
 import {titleOf} from './list.js'
 import {totalsByDatabase, totalsOf, type Manifest} from './manifest.js'
 import type {DatabaseCapture} from './outcome.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * Maximum number of SQLite databases that a backup's record lists individually. A browser profile alone has hundreds.
@@ -53,7 +54,7 @@ function isColdCopy({database, method, problem}: DatabaseCapture, previous: read
  * manifest is needed.
  */
 export function manifestOf(outcomes: readonly DatabaseCapture[]): Manifest | undefined {
-  const dumps = outcomes.flatMap(({dump}) => dump ?? [])
+  const dumps = compact(outcomes.map(({dump}) => dump))
   const sqlite = []
   for (const {database, method, tables} of outcomes) {
     if (method === 'copy' && tables !== undefined) sqlite.push({path: database.name, tables})

@@ -11,6 +11,7 @@ import {literalPattern, isListed, listingProgram} from '../../core/programs/tar.
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import type {Database} from './engine.js'
 import {ENGINES} from './list.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Maximum number of paths in one command. */
 const MAX_NAMES = 500
@@ -90,7 +91,7 @@ export function findDatabases(search: Search, programs: Programs): ResultAsync<D
       ...known.flatMap((test) => [...test, '-printf', String.raw`named %p\0`, '-o']),
     ]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
-    const declaredPaths = declared.flatMap(({path}) => path ?? [])
+    const declaredPaths = compact(declared.map(({path}) => path))
     yield* checkLinks(declaredPaths, search, programs)
 
     const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))

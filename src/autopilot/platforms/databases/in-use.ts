@@ -4,6 +4,7 @@ import type {Programs} from '../../core/programs/program.js'
 import {checkLinks, findDatabases, type Search} from './detect.js'
 import {titleOf, type Titled} from './list.js'
 import {Shell} from './shell.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * Shell script that prints the inodes of all files that other processes have open. It uses inodes because paths differ
@@ -45,7 +46,7 @@ export function checkClosed(databases: readonly Titled[], host: Shell): ResultAs
     const users = new Map(open.map(([, inode, pid]) => [inode, pid]))
     const inodes = (yield* host.run(INODES, {input: databases.map(({name}) => `${name}\0`).join('')})).split('next\n')
     for (const [index, database] of databases.entries()) {
-      const [pid] = (inodes[index] ?? '').split('\n').flatMap((inode) => users.get(inode) ?? [])
+      const [pid] = compact((inodes[index] ?? '').split('\n').map((inode) => users.get(inode)))
       if (pid === undefined) continue
       return fail('refused', `${titleOf(database)} is in use by process ${pid}`, {
         hint: 'Stop the application, and run the same command again',

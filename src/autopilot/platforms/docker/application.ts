@@ -6,6 +6,7 @@ import type {ComposeInvocation, Container} from './compose/types.js'
 import {locateProject, membersOf, renderProject, type ComposeProject} from './compose/project.js'
 import {inspectContainers, parseDockerJson} from './containers.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The settings of a Docker service. It has either `compose` or `container`. */
 export interface DockerService {
@@ -106,7 +107,7 @@ export async function readVolumes(
 ): Promise<Result<Volume[], Failure>> {
   // Include anonymous volumes, because they can hold data. For example, postgres:18 writes to one if the Compose file
   // still uses the mount point of postgres:17.
-  const mounted = containers.flatMap(({mounts}) => mounts.flatMap(({volume}) => volume ?? []))
+  const mounted = containers.flatMap(({mounts}) => compact(mounts.map(({volume}) => volume)))
   const used = [...new Set([...declared, ...mounted])]
   if (used.length === 0) return ok([])
   const listed = await programs.run({command: 'docker', args: ['volume', 'ls', '--quiet'], host})

@@ -3,6 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {Container} from './compose/types.js'
+import {compact} from '../../../domain/compact.js'
 
 /** An exited container that ran longer than this is treated as a stopped server, not as a completed one-off job. */
 const MAX_JOB_SECONDS = 3600
@@ -75,7 +76,7 @@ export function stoppedServices(
   if (exited.length === 0) return okAsync([])
   return new ResultAsync(programs.run({command: 'sh', args: ['-c', STOPPED, 'sh', ...exited], host})).map((text) => {
     const ids = trimmedLines(text)
-    const names = [...new Set(containers.flatMap(({service}) => service ?? []))]
+    const names = [...new Set(compact(containers.map(({service}) => service)))]
     return names.filter((name) => containers.every(({id, service}) => service !== name || ids.includes(id)))
   })
 }

@@ -6,6 +6,7 @@ import {createSnapshot, removeSnapshot, revertToSnapshot, settledSnapshots, type
 import {isLicenseRestriction} from './api/soap.js'
 import {findVm, powerOn, type Vm} from './api/vms.js'
 import {inSession, type Context} from './context.js'
+import {compact} from '../../../domain/compact.js'
 
 const PREFIX = 'homelab-update-'
 const NAME = /^homelab-update-(\d{8}-\d{6}-[\da-z]{4})$/
@@ -47,7 +48,7 @@ export function rollbackPoints(context: Context): RollbackProvider {
       ),
     rollbackPoints: () =>
       withSnapshots((_, snapshots) => {
-        const runs = snapshots.flatMap(({name}) => NAME.exec(name)?.[1] ?? [])
+        const runs = compact(snapshots.map(({name}) => NAME.exec(name)?.[1]))
         return okAsync(runs.map((run) => pointOf(run)).sort((a, b) => b.time - a.time))
       }),
     deleteRollbackPoint: ({id}) =>

@@ -8,6 +8,7 @@ import {repositoryAddress} from '../../core/settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
 import {backupFolderEntries} from './marked-folders.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * Matches the names of further files and folders in a backup folder that are not user data. They are created by the
@@ -21,7 +22,7 @@ const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
  * hang.
  */
 export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
-  const addresses = [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => addressOf(settings) ?? [])
+  const addresses = compact([backup, ...copies.map((copy) => copy.backup)].map((settings) => addressOf(settings)))
   const folders = addresses.filter((address) => path.isAbsolute(address))
   const answers = await Promise.all(folders.map((folder) => isFolderResponsive(folder)))
   return folders.filter((_, index) => answers[index])

@@ -12,6 +12,7 @@ import {chainOf, firmwareStateOf} from './inventory.js'
 import {addOverlays, isBackupOverlay, isOverlay, mergeOverlays} from './overlays.js'
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {attribute, textAt} from './xml.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Shell script that writes its input to the file $1. */
 const WRITE = 'cat >"$1.new" && mv -- "$1.new" "$1" || { rm -f -- "$1.new"; exit 1; }'
@@ -44,7 +45,7 @@ export function takeInventory(service: ServiceSettings, domain: Domain): ResultA
     }
 
     const {nvram, tpm} = yield* firmwareStateOf(host, current)
-    const files = [nvram, tpm, ...images.filter((path) => !isBackupOverlay(path))].flatMap((path) => path ?? [])
+    const files = compact([nvram, tpm, ...images.filter((path) => !isBackupOverlay(path))])
     const leftOut = new Map(definitions.flatMap((entry) => leftOutOf(entry)).map((entry) => [entry.name, entry]))
     const candidates = tpmCandidates(current)
     if (isActive && tpm === undefined && candidates.length > 0)

@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import type {Component} from '../../core/settings/component.js'
 import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
+import {compact} from '../../../domain/compact.js'
 
 // Reads and edits the XML definition of a libvirt VM, which libvirt calls a domain
 // (https://libvirt.org/formatdomain.html).
@@ -205,7 +206,7 @@ function missingKey(owner: string): LeftOut {
  * gets a new address when it is plugged in again.
  */
 function hostDeviceName(device: Element): string {
-  const ids = ['source/vendor', 'source/product'].flatMap((path) => attribute(find(device, path), 'id') ?? [])
+  const ids = compact(['source/vendor', 'source/product'].map((path) => attribute(find(device, path), 'id')))
   const address = [...(find(device, 'source/address')?.attributes ?? [])].map(({value}) => value)
   return `${attribute(device, 'type')} ${(ids.length > 0 ? ids : address).join(':').replaceAll('0x', '')}`.trim()
 }

@@ -19,6 +19,7 @@ import {chainOf} from './inventory.js'
 import {isOverlay, withoutRun} from './overlays.js'
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
+import {compact} from '../../../domain/compact.js'
 
 const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 /** Shell script that saves the definition of the domain $1 to the file $2. */
@@ -129,7 +130,7 @@ function imagesOf(definition: Element | undefined): string[] {
  */
 function writtenImages(definition: Element): string[] {
   const writable = disksOf(definition).filter(({isReadOnly}) => !isReadOnly)
-  return writable.flatMap(({images}) => images.find(({path}) => !isOverlay(path))?.path ?? [])
+  return compact(writable.map(({images}) => images.find(({path}) => !isOverlay(path))?.path))
 }
 
 /**
@@ -168,7 +169,7 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
   const paths = [...imagesOf(definition), ...tpmCandidates(definition), nvramOf(definition)?.path]
   for (const disk of disksOf(definition))
     for (const {dataFile, path} of await chainOf(host, disk).unwrapOr([])) paths.push(path, dataFile)
-  const files = [...new Set(paths.flatMap((path) => path ?? []))]
+  const files = [...new Set(compact(paths))]
   return withLinkTargets(files, host.host, host.programs)
 }
 

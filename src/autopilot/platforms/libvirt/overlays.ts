@@ -5,6 +5,7 @@ import {CONFIG_FOLDER, disksOf, setImages, type Disk, type Image} from './defini
 import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
+import {compact} from '../../../domain/compact.js'
 
 // An overlay is a qcow2 file that receives all writes to a disk, so that the underlying image stays unchanged. The
 // autopilot adds one before an update (`DISK.homelab-RUN`), and a temporary one during a backup (`*.homelab`).
@@ -72,7 +73,7 @@ export function savedRuns({host}: Domain, definition: Element): ResultAsync<stri
   const script = String.raw`for file in "$1"*; do [ ! -e "$file" ] || printf '%s\n' "$file"; done`
   return host
     .shell(script, [stateFile(definition, '')])
-    .map((text) => text.split('\n').flatMap((file) => runOfOverlay(file) ?? []))
+    .map((text) => compact(text.split('\n').map((file) => runOfOverlay(file))))
 }
 
 /**

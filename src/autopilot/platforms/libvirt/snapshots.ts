@@ -19,6 +19,7 @@ import {
 } from './overlays.js'
 import type {Domain} from './virsh.js'
 import {find} from './xml.js'
+import {compact} from '../../../domain/compact.js'
 
 const SNAPSHOT_NAME = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
@@ -87,7 +88,7 @@ function pointOf(run: string): RollbackPoint {
 function internalRuns(domain: Domain): ResultAsync<string[], Failure> {
   return domain
     .virsh('snapshot-list', '--name')
-    .map((text) => trimmedLines(text).flatMap((name) => SNAPSHOT_NAME.exec(name)?.[1] ?? []))
+    .map((text) => compact(trimmedLines(text).map((name) => SNAPSHOT_NAME.exec(name)?.[1])))
 }
 
 function rollbackPoints(domain: Domain): ResultAsync<RollbackPoint[], Failure> {
@@ -119,7 +120,7 @@ function keep(domain: Domain, run: string): ResultAsync<RollbackPoint, Failure> 
     const unused = (yield* savedRuns(domain, definition)).filter((saved) => !runs.includes(saved))
     yield* deleteStates(domain, definition, unused)
     const {nvram, tpm} = yield* firmwareStateOf(host, definition)
-    yield* host.shell(SAVE_STATE, [stateFile(definition, run), ...[nvram, tpm].flatMap((path) => path ?? [])])
+    yield* host.shell(SAVE_STATE, [stateFile(definition, run), ...compact([nvram, tpm])])
     return addOverlays(domain, run).map(() => point)
   })
 }
@@ -164,9 +165,9 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): ResultAsync<v
     yield* host.define(definition)
     for (const args of emptied) yield* host.shell(EMPTY_OVERLAY, args)
     yield* host.shell(LOAD_STATE, [stateFile(definition, run), tpm])
-    const newerStates = discarded
-      .flatMap((path) => runOfOverlay(path) ?? [])
-      .map((newer) => stateFile(definition, newer))
+    const newerStates = compact(discarded.map((path) => runOfOverlay(path))).map((newer) =>
+      stateFile(definition, newer),
+    )
     yield* host.shell('rm -f -- "$@"', [...discarded, ...newerStates])
     // Force a fresh boot, because any memory state that libvirt has saved belongs to the discarded disks.
     return domain.virsh('start', '--force-boot').map(() => undefined)

@@ -3,6 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {timeOfRun} from '../../core/settings/run.js'
 import type {RollbackPoint, RollbackProvider} from '../../core/settings/update.js'
 import {FEATURES, type PluginHost} from './host.js'
+import {compact} from '../../../domain/compact.js'
 
 const SNAPSHOT = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
@@ -36,8 +37,7 @@ export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvid
 
     rollbackPoints: async () =>
       list().map((names) =>
-        names
-          .flatMap((name) => SNAPSHOT.exec(name)?.[1] ?? [])
+        compact(names.map((name) => SNAPSHOT.exec(name)?.[1]))
           .map((run) => rollbackPoint(run))
           .sort((a, b) => b.time - a.time),
       ),

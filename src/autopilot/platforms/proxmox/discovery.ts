@@ -16,6 +16,7 @@ import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../cor
 import {namesServerOrPath} from '../../core/settings/storage-setting.js'
 import type {PackageManager} from '../../core/settings/update.js'
 import {readJobCoverage, type JobCoverage} from './job-coverage.js'
+import {compact} from '../../../domain/compact.js'
 
 interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'> {
   readonly vmid: number
@@ -246,7 +247,7 @@ function draftForFile(facts: DraftFacts, backup: BackupSettings, listed: readonl
 }
 
 function mainJobStorage(coverage: JobCoverage | undefined): string | undefined {
-  const jobs = [...(coverage?.jobs.values() ?? [])].flatMap(([mostFrequent]) => mostFrequent ?? [])
+  const jobs = compact([...(coverage?.jobs.values() ?? [])].map(([mostFrequent]) => mostFrequent))
   const byStorage = [...groupBy(jobs, ({storage}) => storage).values()]
   return byStorage.sort((a, b) => b.length - a.length)[0]?.[0]?.storage
 }

@@ -15,6 +15,7 @@ import type {ServiceFiles} from '../files/kind.js'
 import {disksOf} from '../files/mounts.js'
 import {checkAssignments} from './boot-device.js'
 import {destinationFolders} from './destinations.js'
+import {compact} from '../../../domain/compact.js'
 
 const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit 2>/dev/null)" ] || printf '%s\\0' "$path"; done`
 
@@ -119,7 +120,7 @@ export function withArrayChecks(
   function checkMounted(paths: readonly string[], state: ServerState): ResultAsync<void, Failure> {
     if (paths.every((path) => missingMount(path, state, []) === undefined)) return okAsync()
     return disksOf(service.host, paths, programs).andThen(({mounted}) => {
-      const [missing] = paths.flatMap((path) => missingMount(path, state, mounted) ?? [])
+      const [missing] = compact(paths.map((path) => missingMount(path, state, mounted)))
       if (missing === undefined) return ok()
       return fail('refused', `nothing is mounted in ${missing}, so restored files would be lost at the next boot`, {
         hint: 'Repair or create the Unraid pool or disk with that name, or restore with --to DIR',

@@ -9,12 +9,13 @@ import {
 } from '../../core/settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {pathInShare} from '../../core/backup-folder.js'
+import {compact} from '../../../domain/compact.js'
 
 type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
 
 /** Returns the backup destinations that are on the same Unraid server as a service, as paths below /mnt/user. */
 export function destinationFolders(service: Pick<ServiceSettings, 'host'>, {backup, copies}: Destinations): string[] {
-  return [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => folderOnServer(service, settings) ?? [])
+  return compact([backup, ...copies.map((copy) => copy.backup)].map((settings) => folderOnServer(service, settings)))
 }
 
 /**

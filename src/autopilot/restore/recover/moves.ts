@@ -8,6 +8,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin, localPath, outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE} from '../bundle/portable-config.js'
+import {compact} from '../../../domain/compact.js'
 
 /** New absolute paths by old ones. An entry also moves everything below its folder, unless a deeper entry applies. */
 export type Moves = Readonly<Record<string, string>>
@@ -35,7 +36,7 @@ export function lostRoot({backup: {repository, root}}: AutopilotSettings): strin
 /** Fails with `usage` if a folder cannot replace the `lostRoot`. */
 export function checkNewRoot(root: string, {copies, services}: AutopilotSettings, moves: Moves): Result<void, Failure> {
   const sources = movableFolders(services).map((folder) => movedPath(folder, moves))
-  const taken = [...sources, ...copies.flatMap(({backup}) => backup.repository ?? backup.root ?? [])]
+  const taken = [...sources, ...compact(copies.map(({backup}) => backup.repository ?? backup.root))]
   const overlap = taken.find((other) => isWithin(root, other) || isWithin(other, root))
   if (overlap === undefined && isWritable(root)) return ok()
   const reason = overlap === undefined ? 'it is not writable' : `it overlaps with ${overlap}`

@@ -149,7 +149,7 @@ export function checkPlan(
   configFile: string,
 ): Result<void, Failure> {
   const isFutile = services.every(({action}) => action === 'blocked')
-  const causes = isFutile ? [...services.flatMap(({reason}) => reason ?? []), ...unsearched] : []
+  const causes = isFutile ? [...compact(services.map(({reason}) => reason)), ...unsearched] : []
   const [first] = [...problems, ...causes]
   if (first === undefined) return ok()
   const {
@@ -238,7 +238,7 @@ async function chooseFor(
     guest,
   })
   if (found.isErr()) {
-    const commands = isInCluster(service) ? bundle.storages.flatMap(({command}) => command ?? []) : []
+    const commands = isInCluster(service) ? compact(bundle.storages.map(({command}) => command)) : []
     const hint = prose`If the backups are on a storage that this cluster lacks, add that storage first: ${joinProse(commands, '; ')}`
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }

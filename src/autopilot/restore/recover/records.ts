@@ -1,6 +1,7 @@
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {Moves} from './moves.js'
 import {restoreStep, STEPS, type RecoveryPlan, type StepResult} from './types.js'
+import {compact} from '../../../domain/compact.js'
 
 const RECENT_STEPS = 100
 
@@ -68,7 +69,7 @@ export function restoredWithGuest(state: AutopilotState, service: string): StepR
  */
 export function earlierRestore(state: AutopilotState, service: string): string | undefined {
   const steps = restoreSteps(state, service)
-  const [run] = steps.flatMap(({result}) => result?.restoreRun ?? [])
+  const [run] = compact(steps.map(({result}) => result?.restoreRun))
   const restore = run === undefined ? undefined : state.step(run, service)
   return restore === undefined || restore.outcome === 'failed' ? undefined : run
 }

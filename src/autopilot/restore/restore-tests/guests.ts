@@ -13,6 +13,7 @@ import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import {inPhase, type RunningTest} from './trial.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
+import {compact} from '../../../domain/compact.js'
 
 export const CHECK_MS = 300_000
 const PAUSE_MS = 5000
@@ -113,7 +114,7 @@ export function healthChecksOf({healthChecks, service}: RunningTest): InsideChec
   // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
   // guest.
   const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
-  return chosen.flatMap((check) => insideCheck(check) ?? [])
+  return compact(chosen.map((check) => insideCheck(check)))
 }
 
 /**

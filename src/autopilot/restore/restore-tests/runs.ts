@@ -125,7 +125,8 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     const {drivers, state} = this.autopilot
     const sandboxes = services
       .map((service) => drivers.source(service))
-      .flatMap(({sandbox, tester}) => tester ?? sandbox ?? [])
+      .map(({sandbox, tester}) => tester ?? sandbox)
+      .filter((sandbox) => sandbox !== undefined)
     const byScope = new Map(sandboxes.map((sandbox) => [sandbox.scope, sandbox]))
     // Delete a test guest only if its run is recorded here and has finished. Test guests of unknown runs may belong to
     // another installation.

@@ -7,6 +7,7 @@ import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isInCluster} from '../../core/settings/target.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The locations of the guests, disks and backups in the Proxmox VE cluster. */
 export interface ClusterMap {
@@ -54,7 +55,7 @@ export function readClusterMap(autopilot: Autopilot): ResultAsync<ClusterMap, Fa
 function configEntry({config, guest}: GuestFacts): (readonly [Guest, GuestConfig])[] {
   if (config === undefined) return []
   const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
-  const storages = disksOf(guest.type, {now, next: now}).flatMap(({storage}) => storage ?? [])
+  const storages = compact(disksOf(guest.type, {now, next: now}).map(({storage}) => storage))
   const addresses = Object.values(now).flatMap((value) =>
     [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),
   )

@@ -143,7 +143,7 @@ export class Locations {
   #onSameFilesystem(destination: DestinationSettings): Location[] {
     const {catalog, settings} = this.autopilot
     const scannedDevices = (targets: readonly BackupTarget[]): number[] =>
-      targets.flatMap((target) => catalog.scan(target)?.device ?? [])
+      compact(targets.map((target) => catalog.scan(target)?.device))
     const devices = new Set(scannedDevices(copyTargets({copies: [destination]}, settings.services)))
     if (devices.size === 0) return []
     const primary = scannedDevices(settings.services.map((service) => primaryTarget(settings, service)))

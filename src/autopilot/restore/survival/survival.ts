@@ -188,7 +188,7 @@ export class Survival {
       service: service.name,
       location: locations.ofService(service),
       presence: presenceOf(service, locations),
-      replicas: targets.flatMap((target) => this.#newestReplica(target, locations, unprinted) ?? []),
+      replicas: compact(targets.map((target) => this.#newestReplica(target, locations, unprinted))),
     }
   }
 

@@ -121,7 +121,7 @@ function folderOf({repository, root}: BackupSettings): string | undefined {
 
 async function responsiveFolders(destinations: readonly DestinationSettings[]): Promise<string[]> {
   const folders: string[] = []
-  for (const folder of destinations.flatMap(({backup}) => folderOf(backup) ?? []))
+  for (const folder of compact(destinations.map(({backup}) => folderOf(backup))))
     if (await isFolderResponsive(folder)) folders.push(folder)
   return folders
 }

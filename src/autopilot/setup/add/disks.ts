@@ -9,6 +9,7 @@ import {DISK_FOLDER, freeBytes, isFolderResponsive, mountedDisks, mountTable} fr
 import {isWithin} from '../../core/programs/paths.js'
 import {destinationsOf, isInCluster} from '../../core/settings/target.js'
 import {checkWritable, isSameDisk} from './folders.js'
+import {compact} from '../../../domain/compact.js'
 
 const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
 
@@ -64,7 +65,7 @@ export function storageChoices(storages: readonly NodeStorage[], except: string 
 
 /** Returns the Proxmox storages and the disks that `autopilot add copy` offers. */
 export async function copyChoices(autopilot: Autopilot): Promise<Choice[]> {
-  const used = destinationsOf(autopilot.settings).flatMap(({backup}) => backup.repository ?? backup.root ?? [])
+  const used = compact(destinationsOf(autopilot.settings).map(({backup}) => backup.repository ?? backup.root))
   return [...(await copyStorages(autopilot)), ...(await diskChoices(used))]
 }
 

@@ -33,6 +33,7 @@ import {filesToDeploy, loginFiles} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {readNeeds} from './read-needs.js'
 import {DeployedKey} from './key.js'
+import {compact} from '../../../domain/compact.js'
 
 const PORT = 8417
 const ANSWER_MS = 90_000
@@ -270,7 +271,7 @@ export class Deployment {
    */
   async checkBackups(): Promise<Result<void, Failure>> {
     const {backup, copies} = this.settings
-    const folders = [backup, ...copies.map((copy) => copy.backup)].flatMap(({root}) => root ?? [])
+    const folders = compact([backup, ...copies.map((copy) => copy.backup)].map(({root}) => root))
     const opened = await this.open()
     const listNonEmptyFolders = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
     const found = await opened.asyncAndThen((inside) =>

@@ -1,5 +1,6 @@
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import type {AccessNeeds, PrivilegeNeed, Purpose} from './needs.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * The privileges of one user or token, by ACL path. A subpath without its own entry inherits from its parent (see
@@ -89,7 +90,7 @@ function covers(parent: string, path: string): boolean {
 function reasonsOf(needs: readonly PrivilegeNeed[]): GrantReason[] {
   return [...new Set(needs.map(({purpose}) => purpose))].map((purpose) => {
     const own = needs.filter((need) => need.purpose === purpose)
-    const services = sorted(own.flatMap(({service}) => service ?? []))
+    const services = sorted(compact(own.map(({service}) => service)))
     return {purpose, privileges: sorted(own.map(({privilege}) => privilege)), services}
   })
 }

@@ -16,6 +16,7 @@ import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
+import {compact} from '../../../domain/compact.js'
 
 /**
  * The failure kinds of a guest lookup when the guest was deleted, the login cannot see it, or its name is ambiguous.
@@ -80,7 +81,7 @@ export function readNeeds(
     const future = futureService('vm')
     // Without a configured storage, a new guest uses the storage of whichever job will include it.
     const followsJobs = (await backupStorage(reads, settings.backup, undefined)).isErr()
-    const jobStorages = followsJobs ? jobs.flatMap(({storage}) => storage ?? []) : []
+    const jobStorages = followsJobs ? compact(jobs.map(({storage}) => storage)) : []
     const defaultStorages = settings.guests === undefined ? [] : [...(await storagesOf(future)), ...jobStorages]
     // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.
     const vnets = await pve

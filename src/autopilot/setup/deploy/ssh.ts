@@ -14,6 +14,7 @@ import {nodeGrants} from './gate/policy.js'
 import {shortList, wrapped} from './grant-text.js'
 import type {AccessNeeds} from './needs.js'
 import {runOn, type Advice} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 /**
@@ -142,7 +143,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const isNode = (name: string): boolean => nodeNames.some((node) => name === node || name.startsWith(`${node}.`))
   const onNodes = [...on('sftp'), ...on('shell')].filter((label) => isNode(nameOf(label)))
   const restored = needs.nodes.filter(({purpose}) => purpose === 'copies' || purpose === 'root-only restores')
-  const withheld = [...new Set(restored.flatMap(({service}) => service ?? []))].filter(
+  const withheld = [...new Set(compact(restored.map(({service}) => service)))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
   )
   const withheldText = `the SSH key cannot restore ${shortList(withheld)} as root, or from backup copies in folders or repositories. For those restores, add --local or set deploy.restore_as_root`
@@ -224,7 +225,7 @@ export function authorizeKeyOn(
         const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
         const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
         const address = port === '22' ? host : `[${host}]:${port}`
-        const keys = printed.split('\n').flatMap((text) => KEY.exec(text)?.[0] ?? [])
+        const keys = compact(printed.split('\n').map((text) => KEY.exec(text)?.[0]))
         const alias = target.host.replace(/^.*@/, '')
         // Connect over IPv4 unless the host is given as an IPv6 address. The SSH key is only accepted from certain
         // addresses (`from=`), and a dynamic IPv6 prefix would soon stop matching them.

@@ -85,7 +85,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
     ]
     const draft: FindingDraft = {
       code: 'access-missing',
-      subject: sorted([...missing.flatMap(({service}) => service ?? []), ...hidden]).join('\n'),
+      subject: sorted([...compact(missing.map(({service}) => service)), ...hidden]).join('\n'),
       severity: 'problem',
       message: `the deployed autopilot ${problems.join(', and ')}`,
       advice: DEPLOY_AGAIN,

@@ -7,6 +7,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {compact} from '../../../domain/compact.js'
 
 const namesOf = (services: AutopilotDraft['services']): string => nameList(services.map(({name}) => name))
 const whenText = (schedule: string): string =>
@@ -22,7 +23,7 @@ export function scheduleText(
   draft: AutopilotDraft | undefined,
 ): string {
   const own = `every night at ${ownSchedule}`
-  const jobs = draft?.services.flatMap(({job}) => job ?? []) ?? []
+  const jobs = compact(draft?.services.map(({job}) => job) ?? [])
   if (jobs.length === 0) return own
   const byJobs = new Set(jobs.map(({id, schedule}) => `job ${id} ${whenText(schedule)}`))
   return [...byJobs, ...(total > jobs.length ? [`everything else ${own}`] : [])].join(', ')
@@ -30,7 +31,7 @@ export function scheduleText(
 
 /** Describes the existing backup jobs, and what the autopilot will do with their backups. Empty without jobs. */
 export function jobLines({coverage, services}: AutopilotDraft): string[] {
-  const jobs = services.flatMap(({job}) => job ?? [])
+  const jobs = compact(services.map(({job}) => job))
   const lines = [...groupBy(jobs, ({id, storage}) => `${id} ${storage}`).values()].map((group) => {
     const {id, schedule, storage} = group[0]!
     return `Job ${id} backs up ${counted(group.length, 'guest')} to ${storage} ${whenText(schedule)}.`

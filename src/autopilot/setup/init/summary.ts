@@ -6,6 +6,7 @@ import {isEncrypted, isInCluster} from '../../core/settings/target.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {jobLines, missedGuestLines, scheduleText} from './jobs.js'
 import {joinProse, type Prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {
@@ -29,7 +30,7 @@ export function writtenOf(
   const where = storages.length === 0 ? root : `storage ${storages.join(' and ')}`
   const destination = where === undefined ? 'no storage for backups found' : `backups go to ${where}`
   const services = guests.length + hosted
-  const jobs = [...new Set(guests.flatMap(({job}) => job?.id ?? []))]
+  const jobs = [...new Set(compact(guests.map(({job}) => job?.id)))]
   const lines = [
     `${file} written: ${counted(services, 'service')}, ${destination}`,
     ...(draft === undefined ? [] : [...jobLines(draft), ...missedGuestLines(draft)]),

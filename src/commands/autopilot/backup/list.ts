@@ -16,6 +16,7 @@ import {removedServices} from '../../../autopilot/backup/removed.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../../autopilot/core/settings/target.js'
 import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
+import {compact} from '../../../domain/compact.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
@@ -80,7 +81,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         run,
         ...defined({reason, from, place, heldBy, notes}),
       }))
-    for (const hint of primaries.flatMap((target) => formerAddressHint(autopilot, target) ?? [])) this.note(hint)
+    for (const hint of compact(primaries.map((target) => formerAddressHint(autopilot, target)))) this.note(hint)
     for (const {isRemoved, name} of services)
       if (isRemoved && rows.some(({service}) => service === name))
         this.note(

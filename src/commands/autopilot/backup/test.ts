@@ -19,6 +19,7 @@ import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js
 import {testReport} from '../../../autopilot/restore/restore-tests/report.js'
 import {RestoreTests, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/runs.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import {compact} from '../../../domain/compact.js'
 
 const testFlags = {
   ...backupTestFlags,
@@ -90,7 +91,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     if (choice.all) return (await this.services([])).filter(({restoreTest}) => restoreTest !== undefined)
     const pve = this.unwrap(await autopilot.cluster())
     const guests = await this.unwrap(pve.service(GuestService).select(undefined, choice))
-    return guests.flatMap((guest) => serviceOfGuest(autopilot, guest) ?? [])
+    return compact(guests.map((guest) => serviceOfGuest(autopilot, guest)))
   }
 
   private overrides(flags: TestFlags): TestOverrides {

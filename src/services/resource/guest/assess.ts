@@ -30,6 +30,7 @@ import type {Assessment, PlanContext, Refusal} from '../kind.js'
 import {guestIndex, requireGuest} from './lookup.js'
 import {guestPath, readState} from './read.js'
 import {configKeys, valueToSend} from './update.js'
+import {compact} from '../../../domain/compact.js'
 
 /** Storages whose volumes can only be raw. */
 const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/
@@ -114,7 +115,7 @@ function firstPerKey(refusals: readonly Refusal[]): Refusal[] {
 /** The checks that send no request, and therefore also work for a future state of the guest. */
 function settingRefusals(change: Change, state: GuestState, {isRoot, isUndo, reader}: RuleContext): Refusal[] {
   return [
-    ...diskChanges(change, state).flatMap((disk) => diskRefusal(disk, state, isUndo) ?? []),
+    ...compact(diskChanges(change, state).map((disk) => diskRefusal(disk, state, isUndo))),
     ...impossible(change, state),
     ...(isUndo ? [] : variableRefusals(change, state)),
     ...invalid(change, state, reader),

@@ -7,6 +7,7 @@ import {ambiguousGuest} from '../../../domain/guest/ambiguous.js'
 import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {compact} from '../../../domain/compact.js'
 
 interface GuestIndex {
   /** All guests that the login may see. */
@@ -79,7 +80,7 @@ export function findGuest(
       return cause === undefined ? ok(guest) : err(cause)
     }
 
-    const [cause] = candidates.flatMap((other) => unreachable.get(other.vmid) ?? [])
+    const [cause] = compact(candidates.map((other) => unreachable.get(other.vmid)))
     if (cause !== undefined) {
       const message = `cannot tell whether a guest is named ${id}: ${cause.message}`
       return err({...cause, message, hint: 'Try again when the node is back, or add a vmid to the file'})

@@ -24,6 +24,7 @@ import type {Assessment, Comparer, PlanContext, ResourceKind, Stage} from '../ki
 import {assessReload, unfinishedIn, type Area, type StagedItem} from './area.js'
 import {isMember, listNodes, missingNode} from './node.js'
 import {stageOf} from './stage.js'
+import {compact} from '../../../domain/compact.js'
 
 const KIND = 'interface'
 const UPDATE = 'PUT /nodes/{node}/network/{iface}'
@@ -148,7 +149,7 @@ export function nodeArea(node: string): Area {
         .andThen((rows) =>
           ResultAsync.combine(rows.map(({iface}) => INTERFACE_KIND.read(reader, `${node}/${String(iface)}`))),
         )
-        .map((resources) => resources.flatMap((resource) => resource ?? [])),
+        .map(compact),
     alsoApplied: () => okAsync([]),
     steps: interfaceSteps,
     // The server also keeps Open vSwitch bridges and their ports consistent with each other.

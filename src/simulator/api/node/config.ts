@@ -5,6 +5,7 @@ import {die, paramError, type Json} from '../../kernel/pve-error.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 import type {NodeRecord, PropertyRecord} from '../../kernel/state.js'
+import {compact} from '../../../domain/compact.js'
 
 const PATH = '/nodes/{node}'
 const DOMAIN = 'test.local'
@@ -44,7 +45,7 @@ export const nodeConfigRoutes: Routes = {
 
   [`PUT ${PATH}/dns`](call) {
     // resolv.conf is written from the request alone, without gaps or duplicates (`update_etc_resolv_conf`)
-    const servers = new Set(['dns1', 'dns2', 'dns3'].flatMap((key) => call.text(key) ?? []))
+    const servers = new Set(compact(['dns1', 'dns2', 'dns3'].map((key) => call.text(key))))
     for (const unset of ['', '0.0.0.0']) servers.delete(unset)
     const values: {[key: string]: Json} = Object.fromEntries([...servers].map((ip, index) => [`dns${index + 1}`, ip]))
     if (call.text('search')) values['search'] = call.required('search')

@@ -69,7 +69,8 @@ function userDataOf(seed: Seed): UserData {
 export function attachedSeed(world: World, {config, node}: GuestRecord): Seed | undefined {
   return drivesOf(config)
     .filter(([, drive]) => isPlainCdrom(drive) && splitVolid(drive.file) !== undefined)
-    .flatMap(([, drive]) => findVolume(world, drive.file, node) ?? [])
+    .map(([, drive]) => findVolume(world, drive.file, node))
+    .filter((volume) => volume !== undefined)
     .map((volume) => seedIn(volume))
     .find((seed) => seed?.['user-data'] !== undefined && seed['meta-data'] !== undefined)
 }

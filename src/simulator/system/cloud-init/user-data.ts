@@ -2,6 +2,7 @@ import {gunzipSync} from 'node:zlib'
 import {parse} from 'yaml'
 
 import {isRecord} from '../../../domain/unknown-value.js'
+import {compact} from '../../../domain/compact.js'
 
 /** The simulated instructions of cloud-init user data. */
 export interface UserData {
@@ -33,7 +34,7 @@ export function parseUserData(data: string): UserData {
   const scripts = parts.filter(({isBootHook, text}) => !isBootHook && text.startsWith('#!'))
   if (commands.length > 0) scripts.push({name: 'runcmd', text: commands.join('\n')})
   return {
-    files: list('write_files').flatMap((entry) => fileOf(entry) ?? []),
+    files: compact(list('write_files').map((entry) => fileOf(entry))),
     packages: list('packages').map((entry) => String(Array.isArray(entry) ? entry[0] : entry)),
     scripts: scripts.sort((a, b) => (a.name < b.name ? -1 : 1)),
     bootHooks: parts.filter(({isBootHook}) => isBootHook).map(({text}) => text),

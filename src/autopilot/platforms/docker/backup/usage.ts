@@ -10,6 +10,7 @@ import {isSystemPath, serviceMounts} from '../compose/types.js'
 import {inspectContainers} from '../containers.js'
 import {realPaths} from './describe.js'
 import {neighborsOf} from './host.js'
+import {compact} from '../../../../domain/compact.js'
 
 /**
  * Reads which Compose service mounts which path, and which paths have left the project with their services. Both lists
@@ -38,7 +39,7 @@ export function mountUsage(
     const resolved = yield* realPaths(paths, daemon)
     const mounts = distinct(located.map((mount) => ({...mount, path: resolved.get(mount.path)!})))
 
-    const remaining = [...project.services.map(({name}) => name), ...containers.flatMap(({service}) => service ?? [])]
+    const remaining = [...project.services.map(({name}) => name), ...compact(containers.map(({service}) => service))]
     const unused = pathsOfRemovedServices(earlier, remaining, mounts).filter((path) => !isWithin(project.folder, path))
     if (unused.length === 0) return ok({mounts, retired: []})
 

@@ -61,7 +61,7 @@ export function labeledInvocations(
   programs: Programs,
 ): ResultAsync<LabeledInvocation[], Failure> {
   const read = (probe: Probe): LabeledInvocation[] =>
-    containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
+    compact(containers.map((container) => invocationOf(container, containers, probe)))
   // Parse the containers' labels twice. This first pass only collects the paths in them, so that a single command can
   // check all paths on the host.
   const candidates = new Set<string>()

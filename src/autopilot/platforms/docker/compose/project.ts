@@ -16,6 +16,7 @@ import {
 } from './types.js'
 import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
 import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
+import {compact} from '../../../../domain/compact.js'
 
 export interface ComposeProject extends ComposeLocation {
   readonly name: string
@@ -175,7 +176,7 @@ export async function renderProject(
       program: programOf(override === undefined ? words : withOverride(words, override, isOld)),
       services: servicesOf(config, invocation),
       files: [config.configs, config.secrets].flatMap((all) =>
-        Object.values(all ?? {}).flatMap((entry) => entry?.file ?? []),
+        compact(Object.values(all ?? {}).map((entry) => entry?.file)),
       ),
     }
     return ok({project, containers})

@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/program.js'
 import type {ImageSource} from '../image-identity.js'
+import {compact} from '../../../../domain/compact.js'
 
 /** A service of a Compose project. */
 export interface ComposeService {
@@ -146,7 +147,7 @@ export function containerProblems(
   const problems = services.flatMap((service): ContainerProblem[] => {
     const own = containers.filter((container) => container.service === service.name)
     if (own.length === 0) return service.isOptional ? [] : [{text: `${service.name} has no container`, state: 'failed'}]
-    return own.flatMap((container) => problemOf(service, container) ?? [])
+    return compact(own.map((container) => problemOf(service, container)))
   })
   const hasExited = problems.length === 0 && containers.every(({status}) => status === 'exited')
   return hasExited ? [{text: 'the project is down: all of its containers have exited', state: 'failed'}] : problems

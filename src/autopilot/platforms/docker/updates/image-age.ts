@@ -35,9 +35,9 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
   }
   const readyAt = (image: ChangedImage, sighting: Sighting): number => {
     const release = releaseOf(image, sighting)
-    const members = histories.flatMap(
-      (other) => other.offered.find((candidate) => releaseOf(other.image, candidate) === release) ?? [],
-    )
+    const members = histories
+      .map((other) => other.offered.find((candidate) => releaseOf(other.image, candidate) === release))
+      .filter((member) => member !== undefined)
     return Math.max(sighting.firstSeen, ...members.map(({firstSeen}) => firstSeen)) + rule.minAgeMs
   }
 

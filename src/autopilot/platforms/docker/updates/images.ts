@@ -19,6 +19,7 @@ import {ImageStore, type ImageIds} from './image-store.js'
 import {isUpdatable, outdatedImages, pullImages, uncheckedImages} from './pull.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
+import {compact} from '../../../../domain/compact.js'
 
 const IMAGE_ID = /^sha256:\w+$/
 
@@ -93,7 +94,7 @@ export class ImageUpdates implements Updater {
         const {sightings, updates} = ageImages(outdated, versions, rule)
         // A pulled image may have to wait for `min_age` before it is installed. Give it its own tag, so that it is not
         // deleted if a newer image is pulled in the meantime.
-        const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
+        const waiting = rule.minAgeMs > 0 ? compact(updates.map(({imageId}) => imageId)) : []
         yield* this.#store.keepOnly(this.#waitingRepository, waiting)
         const unchecked = found.filter(({state}) => state !== undefined)
         return ok({sightings, updates: [...updates, ...unchecked]})

@@ -6,6 +6,7 @@ import {isTag} from '../image-identity.js'
 import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
+import {compact} from '../../../../domain/compact.js'
 
 /** How registries say that they have no such image. Docker exits with 1 for every failure, so only the text tells. */
 const NOT_IN_REGISTRY = /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/
@@ -43,7 +44,7 @@ export function pullImages(
     if (pulled.isErr()) return err({hint, ...pulled.error})
     yield* tagged
 
-    const previouslyPulled = marks.flatMap((mark) => before.get(mark) ?? [])
+    const previouslyPulled = compact(marks.map((mark) => before.get(mark)))
     yield* store.deleteUnused(previouslyPulled)
     return ok({newest, local})
   })

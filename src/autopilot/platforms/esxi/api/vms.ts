@@ -5,6 +5,7 @@ import type {EsxiVmSettings} from '../settings.js'
 import {ROOT_POOL, VM_FOLDER, type Esxi, type ObjectProperties} from './client.js'
 import {formatPath, parsePath, type DatastorePath} from './datastores.js'
 import type {Ref} from './soap.js'
+import {compact} from '../../../../domain/compact.js'
 
 const POWER_MS = 600_000
 
@@ -41,7 +42,7 @@ const PROPERTIES = [
 /** Lists the VMs of a host. Fails like any `Esxi` request. */
 export function listVms(esxi: Esxi): ResultAsync<Inventory, Failure> {
   return esxi.list('VirtualMachine', PROPERTIES).map((objects) => ({
-    vms: objects.flatMap((object) => vmOf(object) ?? []),
+    vms: compact(objects.map((object) => vmOf(object))),
     invalid: objects.filter((object) => vmOf(object) === undefined).map((object) => nameOf(object)),
   }))
 }

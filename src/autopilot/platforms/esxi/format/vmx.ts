@@ -1,3 +1,5 @@
+import {compact} from '../../../../domain/compact.js'
+
 /** The settings of a `.vmx` file. ESXi ignores the case of keys, and the last of two equal keys wins. */
 export class Vmx {
   readonly #entries = new Map<string, readonly [key: string, value: string]>()
@@ -47,7 +49,7 @@ export class Vmx {
    * marked as not present are skipped.
    */
   devices(pattern: RegExp): string[] {
-    const names = [...this.#entries.keys()].flatMap((key) => /^([^.]+)\.present$/.exec(key)?.[1] ?? [])
+    const names = compact([...this.#entries.keys()].map((key) => /^([^.]+)\.present$/.exec(key)?.[1]))
     return names.filter((name) => pattern.test(name) && /^(?:true|yes|1)$/i.test(this.get(`${name}.present`) ?? ''))
   }
 

@@ -24,6 +24,7 @@ import {
   type Listing,
 } from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
+import {compact} from '../../../../domain/compact.js'
 
 const PAUSE_SECONDS = 30
 /** More than this could hardly be copied within the time limit. */
@@ -222,7 +223,7 @@ class ConsistentReader {
     let budget = Math.min(MAX_COPY_BYTES, freeBytes / 2 - RECENT_BYTES)
     if (budget <= 0) return fail('no-capacity', '/var/tmp has no space for a copy')
     // Take the smallest files first, so that one large download does not leave a store beside it unprotected.
-    const changing = [...this.#changing].flatMap((path) => before.get(path) ?? [])
+    const changing = compact([...this.#changing].map((path) => before.get(path)))
     for (const {path, sizeBytes} of changing.sort((a, b) => a.sizeBytes - b.sizeBytes)) {
       budget -= sizeBytes
       if (budget < 0) this.#tooLarge.add(path)

@@ -12,6 +12,7 @@ import {queryScript, quote} from './host.js'
 import type {Context} from './steps.js'
 import {innermost, parentOf, rebase, upwardsFrom, type Tree} from './tree.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {compact} from '../../../../domain/compact.js'
 
 const IS_GIT = String.raw`is_git() {
   if [ -f "$1/HEAD" ] && [ -d "$1/refs" ]; then printf 'yes\0'; else printf 'no\0'; fi
@@ -29,7 +30,7 @@ export function occupiedGitDirectories(tree: Tree, extras: readonly ByteString[]
   if (directories.size === 0) return directories
   const existing = [...tree].filter(([, {state, type}]) => state !== 'missing' && type !== 'directory')
   const paths = [...extras, ...existing.map(([path]) => path)]
-  return new Set(paths.flatMap((path) => innermost(path, directories) ?? []))
+  return new Set(compact(paths.map((path) => innermost(path, directories))))
 }
 
 /** Explains why the missing files of a Git directory do not come back. */

@@ -26,6 +26,7 @@ import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
 import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {compact} from '../../../../domain/compact.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
 const IF_GONE = String.raw`if_gone() {
@@ -159,8 +160,8 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
 
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
     const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)
-    const known = new Set(pathsOf(components).flatMap((path) => pathOf(path) ?? []))
-    const journaled = [...tree.keys(), ...found.extras].flatMap((path) => databaseOf(path) ?? [])
+    const known = new Set(compact(pathsOf(components).map((path) => pathOf(path))))
+    const journaled = compact([...tree.keys(), ...found.extras].map((path) => databaseOf(path)))
     const allDatabases = new Set([...known, ...journaled.filter((path) => tree.get(path)?.type === 'file')])
     const gitDirectories = occupiedGitDirectories(tree, found.extras)
     const incompleteGit = new Set<ByteString>()
@@ -216,7 +217,7 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
  * their contents. A hard link needs the other names of its file too, although they are not moved into place.
  */
 function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): ByteString[] {
-  const groups = new Set([...wanted].flatMap((path) => tree.get(path)!.linkGroup ?? []))
+  const groups = new Set(compact([...wanted].map((path) => tree.get(path)!.linkGroup)))
   const partial = new Set<ByteString>()
   const needed = new Set<ByteString>()
   for (const [path, file] of tree) {

@@ -12,6 +12,7 @@ import {planPlacement, type Placement} from './roots.js'
 import type {Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
+import {compact} from '../../../../domain/compact.js'
 
 export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part'>
 
@@ -93,11 +94,11 @@ export function siteOf(
         hint: 'Use --to DIR to inspect the backup, or --in-place to load its databases',
       })
 
-    const loaded = dataDirectories.flatMap((path) => pathOf(path) ?? [])
+    const loaded = compact(dataDirectories.map((path) => pathOf(path)))
     const unloaded = serverDirectories(request, placement, 'dump').filter((path) => !loaded.includes(path))
     const leftOut = pathsOf((backup.components ?? []).filter((component) => !isIncluded(component)))
     const spared = [...leftOut, ...kept.map((path) => toBytes(path))]
-    const absent = [...unloaded, ...spared.flatMap((path) => pathOf(path) ?? [])].filter((path) => !tree.has(path))
+    const absent = [...unloaded, ...compact(spared.map((path) => pathOf(path)))].filter((path) => !tree.has(path))
     const own = await ownPaths(service, placement, autopilot)
     const marked = yield* markedPaths(roots, {host, programs})
     const occupied = marked.filter((path) => tree.has(path))
@@ -145,7 +146,7 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
     ({database}) =>
       database !== undefined && database.engine !== 'sqlite' && (database.method === 'dump') === (form === 'dump'),
   )
-  return pathsOf(servers).flatMap((path) => pathOf(path) ?? [])
+  return compact(pathsOf(servers).map((path) => pathOf(path)))
 }
 
 function isDisplaced(path: ByteString): boolean {

@@ -20,6 +20,7 @@ import {
   type Tree,
   type DesiredFile,
 } from './tree.js'
+import {compact} from '../../../../domain/compact.js'
 
 const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
@@ -234,5 +235,5 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
  */
 export function mountPointsIn(table: string): ByteString[] {
   const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
-  return table.split('\n').flatMap((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape) ?? [])
+  return compact(table.split('\n').map((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape)))
 }

@@ -24,6 +24,7 @@ import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
 import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
+import {compact} from '../../../../domain/compact.js'
 
 interface GuestContext {
   readonly reader: ClusterReader
@@ -63,7 +64,8 @@ export function volumesOf(guest: SavedGuest): (DiskLine & {storage: string})[] {
 export function bridgesOf(guest: SavedGuest): string[] {
   return Object.entries(valuesOf(guest))
     .filter(([key]) => /^net\d+$/.test(key))
-    .flatMap(([, value]) => parsePropertyString(value).get('bridge') ?? [])
+    .map(([, value]) => parsePropertyString(value).get('bridge'))
+    .filter((bridge) => bridge !== undefined)
 }
 
 /**
@@ -82,7 +84,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       sizeBytes,
       mapped: context.storages.place(storage, node, type === 'qemu' ? 'images' : 'rootdir'),
     }))
-    const mapping = placed.flatMap(({mapped}) => mapped ?? [])
+    const mapping = compact(placed.map(({mapped}) => mapped))
     const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
     const {manual, without} = await checkLines(guest, subject, hostOf(node, context))
     const occupant = yield* guestWithSameVmid(guest, context.reader)

@@ -9,6 +9,7 @@ import type {StoragePlan} from './storages.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
+import {compact} from '../../../../domain/compact.js'
 
 /**
  * The data needed to translate settings from the lost cluster to the new one, including the mapping of node, storage
@@ -106,7 +107,7 @@ export function settingsBefore(translation: Translation): Selection {
       // afterwards.
       selection.add(patched(selection.without(resource, secret, 'the password is not exported'), {bwlimit: null}))
     } else if (kind === 'pool') {
-      const members = splitList(settings['storage']).flatMap((name) => storages.rename(name) ?? [])
+      const members = compact(splitList(settings['storage']).map((name) => storages.rename(name)))
       selection.add(patched(resource, {storage: distinct(members).sort().join(',') || null}))
     }
   }

@@ -118,7 +118,7 @@ function problemAlert({key, name, turns}: Subject): OpenAlert {
   const [first, latest] = [current[0]!, current.at(-1)!]
   const {causes = [], event, nextStep: step, text, title} = latest
   const nextStep = step?.toString()
-  const impacts = current.flatMap(({effect}) => effect ?? [])
+  const impacts = compact(current.map(({effect}) => effect))
   return {
     id: key,
     event,
@@ -156,7 +156,7 @@ function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCar
   const byKey = new Map(alerts.map((alert) => [alert.id, alert]))
   const rootOf = (alert: OpenAlert): OpenAlert => {
     // An outage is always a root, which rules out cycles.
-    const [cause] = alert.id.startsWith('health ') ? [] : alert.causedBy.flatMap((key) => byKey.get(key) ?? [])
+    const [cause] = alert.id.startsWith('health ') ? [] : compact(alert.causedBy.map((key) => byKey.get(key)))
     return cause === undefined ? alert : rootOf(cause)
   }
   const roots = alerts.filter((alert) => rootOf(alert) === alert)

@@ -4,6 +4,7 @@ import type {HealthRow} from '../../../monitoring/health-rows.js'
 import {monitored} from '../../../core/settings/monitored.js'
 import type {ServiceRow} from './facts.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {compact} from '../../../../domain/compact.js'
 
 /** An outage, or a problem that several services share. */
 export interface RootCause {
@@ -49,7 +50,7 @@ function failedChannels(services: readonly ServiceRow[]): RootCause[] {
 
 /** Returns the services that are down, unless another entry already names them. */
 function singleOutages(services: readonly ServiceRow[], shared: readonly RootCause[]): RootCause[] {
-  const named = new Set([...services.flatMap(({cause}) => cause ?? []), ...shared.flatMap(({affected}) => affected)])
+  const named = new Set([...compact(services.map(({cause}) => cause)), ...shared.flatMap(({affected}) => affected)])
   return services
     .filter(({cause, health, name}) => health === 'down' && cause === undefined && !named.has(name))
     .map(({name, problem, since}) => ({
@@ -68,7 +69,7 @@ function singleOutages(services: readonly ServiceRow[], shared: readonly RootCau
  * most services comes first.
  */
 function outages(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
-  const blamed = new Set(services.flatMap(({cause}) => cause ?? []))
+  const blamed = new Set(compact(services.map(({cause}) => cause)))
   const failed = [
     ...infrastructure.filter(({cause, name, state}) => blamed.has(name) || (state === 'down' && cause === undefined)),
     ...services.filter(({name}) => blamed.has(name)).map((row) => ({...row, state: row.health})),

@@ -124,7 +124,7 @@ function protectionSummary(services: readonly ServiceView[]): string {
 /** Shows how long ago the health checks ran and the backup destinations were scanned. */
 function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
   const checks = compact(services.map(({checkedAt}) => checkedAt)).map(Date.parse)
-  const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])
+  const scans = compact(services.map(({scannedAt}) => scannedAt))
   return (
     <>
       {checks.length > 0 && (

@@ -14,6 +14,7 @@ import {
 import {GuestRepository} from '../../../../repositories/guest/guests.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {AddressService} from '../../../../services/guest/addresses.js'
+import {compact} from '../../../../domain/compact.js'
 
 /**
  * Matches an Ed25519 public key, whose base64 text starts with the key type and length (RFC 8709). The key's comment is
@@ -52,7 +53,7 @@ export function keyLine(key: string, comment: string, from: readonly string[], c
 export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
     const nics = parseNics('lxc', yield* pve.repository(GuestRepository).config(container))
-    const staticOf = ({addresses}: ConfiguredNic): Cidr[] => addresses.flatMap((text) => parseCidr(text) ?? [])
+    const staticOf = ({addresses}: ConfiguredNic): Cidr[] => compact(addresses.map((text) => parseCidr(text)))
     const {addresses} = yield* pve.service(AddressService).find(container)
 
     const dynamic: string[] = []

@@ -84,7 +84,8 @@ export function findingAlert(
   const lines: Prose[] = [...messages, ...explanations]
   const ids = more.length === 0 ? `finding ${id}` : `finding ${id} and ${more.length} more`
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
-  if (holds.length > 0) lines.push(`The last backup from before this change is protected from deletion (${ids}).`)
+  const held = code === 'backup-bypassed' ? 'That backup' : 'The last backup from before this change'
+  if (holds.length > 0) lines.push(`${held} is protected from deletion (${ids}).`)
   else if (hasCommand && canAcknowledge(finding))
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   if (canAcknowledge(finding) && finding.ignore !== undefined)

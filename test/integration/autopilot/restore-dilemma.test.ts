@@ -118,6 +118,7 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     const {findings = []} = await statusOf(site)
     expect(findings.map(({kind}) => kind)).to.eql(['backup-bypassed'])
     expect(findings[0]!.message).to.contain(newest)
+    expect(String(findings[0]!.nextSteps)).to.contain('Once you have the newer data').and.not.contain('expected')
   })
 
   it('names a newer backup that is skipped because the clock is behind', async () => {

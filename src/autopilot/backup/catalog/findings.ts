@@ -111,6 +111,12 @@ export function adviceFor(finding: StoredFinding): Prose[] {
   // Ignoring the audit's code would not help here, because the service would still lack backups.
   if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups)) return [advice, LEAVE_OUT_GUEST]
   if (isIgnorableAudit(finding)) return [advice, prose`If this is intended: ${homelab`autopilot ignore ${id}`}`]
+  // Going back was expected, so the usual words would invite the user to release the only copy of the newer data.
+  if (code === 'backup-bypassed') {
+    const release = prose`Once you have the newer data, or do not need it: ${homelab`autopilot ack ${id}`}`
+    return [advice, 'That backup is held (kept from deletion)', release]
+  }
+
   const held = holds.length === 0 ? [] : ['The last backup before this change is held (kept from deletion)']
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const ack = canAcknowledge(finding) ? [prose`${purpose}: ${homelab`autopilot ack ${id}`}`] : []

@@ -17,6 +17,8 @@ cacheCode()
 
 const argv = process.argv.slice(2)
 // The shell asks this at every press of Tab.
-if (argv[0] === '__complete')
+if (argv[0] === '__complete') {
   require('../dist/cli/completion/complete.cjs').complete(argv.slice(1), path.dirname(__dirname), cacheFolder('names'))
-else void require('../dist/cli/main.cjs').main(path.dirname(__dirname), argv)
+} else {
+  void require('../dist/cli/main.cjs').main(path.dirname(__dirname), argv)
+}

@@ -54,8 +54,9 @@ export async function benchAudit({environment, homelab, root, scratch}) {
     const {stdout} = await promisify(execFile)(process.execPath, args, {cwd: scratch, env})
     const seconds = (performance.now() - startMs) / 1000
     const {findings, guests} = JSON.parse(stdout)
-    if (guests.filter(({state}) => state === 'ok').length !== GUESTS)
+    if (guests.filter(({state}) => state === 'ok').length !== GUESTS) {
       throw new Error(`expected ${GUESTS} healthy guests: ${findings.map(({message}) => message).join('; ')}`)
+    }
     return [
       ['requests', counts.all],
       ['requests per guest', counts.all / GUESTS],

@@ -433,8 +433,9 @@ async function main() {
   if (chosen.includes('audit')) await auditCosts()
   if (chosen.includes('agents')) await agentCosts()
   if (chosen.includes('tasks')) await taskWaits()
-  if (chosen.includes('changes'))
+  if (chosen.includes('changes')) {
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
+  }
   if (chosen.includes('transfer')) missed += await benchTransfer(scale)
   if (chosen.includes('pause')) {
     const pauses = benchPause()

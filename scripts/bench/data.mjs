@@ -70,8 +70,9 @@ function poly1305(message, key, mask) {
   const littleEndian = (bytes) => BigInt(`0x${Buffer.from(bytes).reverse().toString('hex')}`)
   const factor = littleEndian(key) & 0x0ffffffc0ffffffc0ffffffc0fffffffn
   let hash = 0n
-  for (let start = 0; start < message.length; start += 16)
+  for (let start = 0; start < message.length; start += 16) {
     hash = ((hash + littleEndian([...message.subarray(start, start + 16), 1])) * factor) % (2n ** 130n - 5n)
+  }
   const tag = BigInt.asUintN(128, hash + littleEndian(mask))
   return Buffer.from(tag.toString(16).padStart(32, '0'), 'hex').reverse()
 }

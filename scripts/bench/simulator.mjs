@@ -32,8 +32,9 @@ async function load({authorization, fingerprint, path: asked, seconds, url}) {
     rejectUnauthorized: false,
   })
   agent.on('free', (socket) => {
-    if (socket.getPeerCertificate().fingerprint256 && socket.getPeerCertificate().fingerprint256 !== fingerprint)
+    if (socket.getPeerCertificate().fingerprint256 && socket.getPeerCertificate().fingerprint256 !== fingerprint) {
       throw new Error('another certificate')
+    }
   })
   const ask = () =>
     new Promise((resolve, reject) => {
@@ -191,8 +192,9 @@ export async function benchSimulator(seconds = 4) {
 
     const many = await measure(environment, seconds, 'large', large, ['/cluster/resources', '/nodes/pve7/qemu'])
     say(`start of ${NODES} nodes with ${GUESTS} guests`, `${many.startSeconds.toFixed(2)} s`)
-    for (const {asked, bytes, perCore} of many.rows)
+    for (const {asked, bytes, perCore} of many.rows) {
       say(`GET ${asked} (${bytes} bytes)`, `${(1000 / perCore).toFixed(1)} ms`)
+    }
     say(
       'its memory at most',
       `${Math.round(many.memory / 1e6)} MB`,

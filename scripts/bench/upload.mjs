@@ -66,8 +66,9 @@ export async function benchUpload(rounds = 3) {
       },
     ]
     const runs = cases.map(() => [])
-    for (let round = 0; round < rounds; round++)
+    for (let round = 0; round < rounds; round++) {
       for (const [i, benchCase] of cases.entries()) runs[i].push(await measured(benchCase, env))
+    }
     return report(`Upload of ${BYTES / 2 ** 30} GiB`, cases, runs, TARGETS)
   } finally {
     json(['simulator', 'stop', '--name', 'bench-upload', '--purge'])

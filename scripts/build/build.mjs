@@ -101,8 +101,9 @@ function declarations(stage, outdir) {
   const needed = new Set([entry])
   for (const file of needed) {
     const text = fs.readFileSync(path.join(all, file), 'utf8')
-    for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js['"]/g))
+    for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js['"]/g)) {
       needed.add(path.posix.join(path.posix.dirname(file), `${name}.d.ts`))
+    }
     fs.mkdirSync(path.join(outdir, path.dirname(file)), {recursive: true})
     fs.copyFileSync(path.join(all, file), path.join(outdir, file))
   }

@@ -117,16 +117,18 @@ export async function bundle(outdir) {
     outputs: Object.assign({}, ...built.map((result) => result.metafile.outputs)),
   }
   const unmatched = diet.unmatched().map((rule) => `${rule.module} in ${rule.importer}`)
-  if (unmatched.length > 0)
+  if (unmatched.length > 0) {
     throw new Error(`Rules of scripts/build/bundle-diet.mjs match nothing any more: ${unmatched.join(', ')}.`)
+  }
   assertBundle(metafile)
   return metafile
 }
 
 /** Checks the bundle's guarantees at build time. */
 function assertBundle(metafile) {
-  if (Object.keys(metafile.inputs).some((file) => file.includes('node_modules/undici/')))
+  if (Object.keys(metafile.inputs).some((file) => file.includes('node_modules/undici/'))) {
     throw new Error('undici is in the bundle.')
+  }
   const allowed = new Set([...builtinModules, ...optional, ...native])
   for (const [file, output] of Object.entries(metafile.outputs)) {
     for (const {external, path: target} of output.imports) {

@@ -54,8 +54,9 @@ export async function writeReference(dist, program) {
   const {version} = program.pjson
   fs.writeFileSync(path.join(dist, 'reference.html'), htmlPage(pages, version))
   fs.mkdirSync(path.join(dist, 'man'))
-  for (const page of pages)
+  for (const page of pages) {
     fs.writeFileSync(path.join(dist, 'man', `${hyphenated(page.name)}.1`), manPage(page, pages, version))
+  }
 }
 
 /** One page for the program, then one for each topic. A section has a `text`, `code`, or `rows` of a term and its meaning. */

@@ -49,8 +49,9 @@ export function writeStamp(root, stage, inputs, metafile) {
     outputs: hashOf(stage, OUTPUTS),
   }
   fs.mkdirSync(path.join(root, CACHE), {recursive: true})
-  for (const [name, value] of Object.entries({'metafile.json': metafile, 'stamp.json': stamp}))
+  for (const [name, value] of Object.entries({'metafile.json': metafile, 'stamp.json': stamp})) {
     fs.writeFileSync(path.join(root, CACHE, name), JSON.stringify(value))
+  }
 }
 
 /** True if the last build has the present inputs, and nobody has changed its outputs. */

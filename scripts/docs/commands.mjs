@@ -58,13 +58,14 @@ export function readBuild(root) {
 const sentenceCase = (text) => text[0].toUpperCase() + text.slice(1).toLowerCase()
 
 function sectionBody({code: listing, rows, text}) {
-  if (rows !== undefined)
+  if (rows !== undefined) {
     return [
       table(
         ['Name', 'Description'],
         rows.map(([name, meaning]) => [code(name), prose(meaning)]),
       ),
     ]
+  }
   if (listing !== undefined) return [codeBlock('text', listing)]
   // Each line of a description is a paragraph. Indented lines are preformatted.
   const blocks = text.match(/(?:^ +\S.*\n?)+|^\S.*/gm) ?? []

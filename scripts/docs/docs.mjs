@@ -30,10 +30,12 @@ export async function generatedDocs() {
   const schemas = {config: configurationJsonSchema(), ...guestJsonSchemas(), resources: resourcesJsonSchema()}
 
   const files = {}
-  for (const [name, blocks] of Object.entries(pages))
+  for (const [name, blocks] of Object.entries(pages)) {
     files[`reference/${name}`] = `${[NOTICE, ...blocks].join('\n\n')}\n`
-  for (const [name, schema] of Object.entries(schemas))
+  }
+  for (const [name, schema] of Object.entries(schemas)) {
     files[`${name}.schema.json`] = `${JSON.stringify(schema, null, 2)}\n`
+  }
   return files
 }
 

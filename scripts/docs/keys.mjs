@@ -44,8 +44,9 @@ function defaultOf(node) {
  */
 export function keyTable({properties, required = []}, linkOf = () => undefined) {
   const rows = Object.entries(properties).map(([key, node]) => {
-    if (node.description === undefined)
+    if (node.description === undefined) {
       throw new Error(`The key "${key}" has no description. Wrap its schema in described().`)
+    }
     const link = linkOf(key, node)
     return [
       link === undefined ? code(key) : `[${code(key)}](${link})`,

@@ -19,8 +19,9 @@ function allowLooseValues({jsonSchema: node, zodSchema}) {
   }
 
   const types = [node.type].flat()
-  if (types.includes('string') && node.enum === undefined && node.const === undefined)
+  if (types.includes('string') && node.enum === undefined && node.const === undefined) {
     node.type = [...new Set([...types, 'number'])]
+  }
   if (zodSchema._zod.def.checks?.[0] === NUMERIC.schema._zod.def.checks[0]) node.type = ['number', 'string']
   delete node.propertyNames
 }

@@ -51,8 +51,9 @@ function fieldsOf(checker, type) {
   if (type.getProperty('dryRun') !== undefined || type.symbol?.name === 'NativeScript') return []
   const fields = type.getProperties().filter((property) => !isPlaceholder(property))
   const names = fields.map(({name}) => name)
-  if (fields.some((field) => ADVICE_FIELDS.has(field.name) && holdsAdvice(checker, checker.getTypeOfSymbol(field))))
+  if (fields.some((field) => ADVICE_FIELDS.has(field.name) && holdsAdvice(checker, checker.getTypeOfSymbol(field)))) {
     names.push('suggestions')
+  }
   return names.sort()
 }
 
@@ -66,5 +67,6 @@ function isPlaceholder({declarations = []}) {
   return declarations.length > 0 && declarations.every(({parent}) => parent.name?.text === 'TaskResult')
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
   fs.writeFileSync(path.join(root, 'src/cli/result-fields.json'), generatedResultFields())
+}

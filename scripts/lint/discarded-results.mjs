@@ -50,10 +50,12 @@ function report(node, message) {
 
 function check(node) {
   const dropsValue = (ts.isExpressionStatement(node) || ts.isVoidExpression(node)) && !isAssignment(node.expression)
-  if (dropsValue && holds('Err', checker.getTypeAtLocation(node.expression)))
+  if (dropsValue && holds('Err', checker.getTypeAtLocation(node.expression))) {
     report(node, 'handle this Result, or pass it to ignoreFailure with the reason')
-  if (stringifiedBy(node).some((part) => holds('Advice', checker.getTypeAtLocation(part))))
+  }
+  if (stringifiedBy(node).some((part) => holds('Advice', checker.getTypeAtLocation(part)))) {
     report(node, 'this turns advice into a string: use prose or joinProse, or String() if that is intended')
+  }
   ts.forEachChild(node, check)
 }
 

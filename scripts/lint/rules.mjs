@@ -37,12 +37,13 @@ const noCycles = {
       const target = name.startsWith('.') && sourceOf(home, name)
       if (!target) return
       const circle = pathBetween(target, home)
-      if (circle)
+      if (circle) {
         context.report({
           data: {circle: circle.map((file) => path.basename(file)).join(' -> ')},
           messageId: 'cycle',
           node,
         })
+      }
     })
   },
 }
@@ -103,9 +104,11 @@ const fileNames = {
         const [layer, folder] = segments
         const report = (messageId, data = {}) => context.report({data, loc: {column: 0, line: 1}, messageId, node})
         if (!segments.every((segment) => /^_*[a-z0-9]+(-[a-z0-9]+)*$/.test(segment))) report('kebab')
-        if (!(layer in layers)) report('layer', {folder: layer})
-        else if (segments.length > 2 && layers[layer] && !layers[layer].includes(folder))
+        if (!(layer in layers)) {
+          report('layer', {folder: layer})
+        } else if (segments.length > 2 && layers[layer] && !layers[layer].includes(folder)) {
           report('topic', {folder, layer})
+        }
         if (segments.at(-1) === 'index' && file !== 'simulator/index.ts' && layer !== 'commands') report('barrel')
       },
     }

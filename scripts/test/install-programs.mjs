@@ -120,8 +120,9 @@ function installFromConda(prefix, ...args) {
 // Debian's restic is old, and reports damage differently. Without micromamba, the tests use only the restic on the PATH.
 const currentRestic = fileURLToPath(new URL('../../node_modules/.cache/restic', import.meta.url))
 if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {
-  if (!installFromConda(currentRestic, 'restic'))
+  if (!installFromConda(currentRestic, 'restic')) {
     process.stderr.write('Cannot install a current restic. The tests use only the one on the PATH.\n')
+  }
 }
 
 // Debian's stable Docker lacks the containerd image store, which new installations use.

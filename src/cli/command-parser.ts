@@ -118,8 +118,9 @@ export class CommandParser {
     }
 
     this.flags = flags
-    if (!('all-contexts' in flags && flags['all-contexts']))
+    if (!('all-contexts' in flags && flags['all-contexts'])) {
       this.command.hints = await hintsFor(this.command.runtime.platform, this.command.environment, flags.context)
+    }
     // Commands that only read can report a syntax error afterwards, and so start jq only once.
     if (flags.jq !== undefined && this.hooks.queryKind() === undefined) {
       const {checkJq} = await import('./output/jq.js')
@@ -162,8 +163,9 @@ export class CommandParser {
     // stdin comes last, because opening it takes 3% of a short command's time.
     if (isSilenced || !runtime.stderr.isTTY || !runtime.stdin.isTTY) return parse(input, argv)
     const complete = await parse(input, argv).catch((error: Error) => error)
-    if (complete instanceof Error && !/^(RequiredArgs|FailedFlagValidation)Error$/.test(complete.constructor.name))
+    if (complete instanceof Error && !/^(RequiredArgs|FailedFlagValidation)Error$/.test(complete.constructor.name)) {
       throw complete
+    }
     const typed =
       complete instanceof Error ? await parse(withoutRequired(input as object) as typeof input, argv) : complete
     this.flags ??= pickCommonFlags(typed)

@@ -139,8 +139,9 @@ export function pinFallback(
   const cache = openEndpointCache(context, environment)
   const known = cache.load() ?? {anchor: context.trust.fingerprint, nodes: {}, pins: {}, failed: {}}
   const nodes = {...known.nodes}
-  for (const [name, node] of Object.entries(nodes))
+  for (const [name, node] of Object.entries(nodes)) {
     if (node.endpoint === endpoint) nodes[name] = {endpoint, fingerprint}
+  }
   cache.save({...known, nodes, pins: {...known.pins, [endpoint]: fingerprint}})
 }
 
@@ -204,8 +205,9 @@ function loadCredentials(context: ContextSettings, caller: Caller): ResultAsync<
   }
 
   const {password: source, username} = login
-  if (source !== undefined)
+  if (source !== undefined) {
     return resolveSecret(source, from).map((password) => ({kind: 'password', username, password}))
+  }
   return new ResultAsync(withSavedTicket(context, username, caller))
 }
 

@@ -18,8 +18,9 @@ const TOP_LEVEL = /^(auth|autopilot|completion|config|context|doctor|help|proxmo
  * @param argv the arguments after the program's name
  */
 export async function main(load: Interfaces.LoadOptions, argv: string[]): Promise<void> {
-  if (net.getDefaultAutoSelectFamilyAttemptTimeout() < ADDRESS_ATTEMPT_MS)
+  if (net.getDefaultAutoSelectFamilyAttemptTimeout() < ADDRESS_ATTEMPT_MS) {
     net.setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS)
+  }
   if (argv[0] === '__watchdog') return (await import('./entry/watchdog.js')).watchdogMain()
   // NODE_ENV=development would make oclif look for TypeScript sources.
   settings.enableAutoTranspile = false
@@ -88,17 +89,19 @@ function withMethod(words: readonly string[]): readonly string[] {
 /** Cleans environment variables that oclif reads itself. Values from a text file may have a byte order mark and a line end. */
 function cleanVariables(env: NodeJS.ProcessEnv): void {
   for (const [name, value] of Object.entries(env)) {
-    if (name.startsWith('HOMELAB_') && value !== undefined)
+    if (name.startsWith('HOMELAB_') && value !== undefined) {
       env[name] = value.replace(/^\uFEFF/, '').replace(/(?<![\r\n])[\r\n]+$/, '')
+    }
   }
 }
 
 /** Handles uncaught errors, and errors of the output: a closed pipe or terminal is an event, a full disk an exception. */
 export function watchProcess(argv: readonly string[]): void {
-  for (const stream of [process.stdout, process.stderr])
+  for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EPIPE' && !(error.code === 'EIO' && stream.isTTY)) endWithoutOutput(error)
     })
+  }
   process.on('uncaughtException', (error: unknown) => {
     if (error instanceof Error && (error as NodeJS.ErrnoException).syscall === 'write') endWithoutOutput(error)
     else void end(error, argv)

@@ -51,8 +51,9 @@ export class Printer {
   async printResult(result: object): Promise<void> {
     if (this.parser.flags) this.command.progress.stop()
     await this.#printWarnings()
-    if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime)))
+    if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime))) {
       for (const failed of this.resultErrors) await this.command.printError(failed)
+    }
     const {stdout} = this.command.runtime
     const {value, view} = this.buildOutput(result)
     const output = await this.command.unwrap(render(value, view, this.renderOptions()))

@@ -68,8 +68,9 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     const {argv, flags} = await this.parse()
     const chosen = flags as Interfaces.InferredFlags<typeof statsFlags> & {columns?: string[]}
     const chartFile = chosen['chart-file']
-    if (chartFile !== undefined && !/\.svg$/i.test(chartFile))
+    if (chartFile !== undefined && !/\.svg$/i.test(chartFile)) {
       this.fail('usage', `--chart-file: "${chartFile}" is not an SVG file`, {hint: 'use a name that ends with .svg'})
+    }
     const span = chosen.since ?? (chosen.history || chartFile !== undefined ? 'hour' : undefined)
     const source = await this.source(argv as string[], flags)
     const {targets, columns, nameOf} = source

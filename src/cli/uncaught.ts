@@ -9,8 +9,9 @@ import {failureFromError} from './usage-errors.js'
 export async function reportUncaught(error: unknown, argv: readonly string[]): Promise<number> {
   const runtime = processRuntime()
   const failed = failureFromError(error, {command: [], flags: [], args: [], argv})
-  if (argv.includes('--debug') && error instanceof Error)
+  if (argv.includes('--debug') && error instanceof Error) {
     runtime.stderr.write(`${printableLines(error.stack ?? error.message)}\n`)
+  }
   await reportFailure(failed, runtime, wantsErrorDocument(argv, runtime.env))
   return exitCodeOf(failed)
 }

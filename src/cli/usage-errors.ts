@@ -77,10 +77,12 @@ const JQ_HINT = 'use --jq EXPR to format the output; --json shows the available 
 /** A hint for a flag of gh or kubectl that has no equivalent flag here. */
 function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Prose | undefined {
   const verb = command.at(-1) ?? ''
-  if (/^(-X|--method$)/.test(flag) && command.includes('api'))
+  if (/^(-X|--method$)/.test(flag) && command.includes('api')) {
     return prose`the method is part of the command (get, post, put or delete): ${homelab`proxmox api get PATH`}`
-  if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector'))
+  }
+  if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector')) {
     return `omit ${flag}; the list already includes all nodes`
+  }
   if (/^(-t|--template)$/.test(flag) && READ_ONLY_COMMANDS.has(verb)) return JQ_HINT
   const isWatch = /^(-w|--watch|--follow)$/.test(flag) || (flag === '-f' && verb.endsWith('log'))
   if (!isWatch) return undefined
@@ -103,8 +105,9 @@ function foreignOutputHint(value: string, {flags}: CommandLine): string | undefi
 
 /** A hint for an argument that gh would take as the value of `--json` or `-q`. */
 function foreignValueHint(value: string, {argv, command}: CommandLine): Prose | undefined {
-  if (/^proxmox (apply|diff|plan)$/.test(command.join(' ')))
+  if (/^proxmox (apply|diff|plan)$/.test(command.join(' '))) {
     return prose`put -f before each path: ${homelab`${command} -f ${value}`}`
+  }
   const before = argv[argv.lastIndexOf(value) - 1]
   if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
   return before === '--json' ? fieldsHint(value) : undefined

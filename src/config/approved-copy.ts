@@ -44,8 +44,9 @@ function locate(file: string, copy: string, digest: string): Result<string, Fail
     // The digest does not cover permissions, and `chmod +x` needs no new approval.
     if (!hasCopy || modesOf(copy) !== modesOf(file)) writeCopy(file, copy, digest)
     // The plugins in the copy are not executable if the file system is mounted with noexec.
-    for (const program of filesOf(copy).filter((name) => (modeOf(name) & 0o100) !== 0))
+    for (const program of filesOf(copy).filter((name) => (modeOf(name) & 0o100) !== 0)) {
       fs.accessSync(program, fs.constants.X_OK)
+    }
     return ok(copy)
   } catch {
     // A full or read-only state folder must not prevent a backup or a restore.
@@ -103,7 +104,9 @@ function copyProject(file: string, target: string): void {
     } else if (stats.isDirectory()) {
       fs.mkdirSync(name, {recursive: true, mode: 0o700})
       for (const entry of fs.readdirSync(source)) if (entry !== '.git') copy(path.join(source, entry))
-    } else if (stats.isFile()) copyFile(source, name)
+    } else if (stats.isFile()) {
+      copyFile(source, name)
+    }
   }
 
   const main = path.join(project, path.basename(file))

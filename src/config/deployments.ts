@@ -98,8 +98,9 @@ function readRecords(environment: AppEnvironment): Result<readonly DeploymentRec
   if (!fs.existsSync(file)) return ok([])
   try {
     const records = JSON.parse(fs.readFileSync(file, 'utf8')) as DeploymentRecord[]
-    if (records.every((record) => typeof record.file === 'string' && typeof record.name === 'string'))
+    if (records.every((record) => typeof record.file === 'string' && typeof record.name === 'string')) {
       return ok(records)
+    }
   } catch {
     // If the list of deployments cannot be read, fall through to the error below.
   }

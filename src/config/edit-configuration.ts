@@ -43,10 +43,11 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
     const before = read.value
     const document = parseDocument(before)
     const folders = {file: target, home: environment.home}
-    if (document.errors.length > 0)
+    if (document.errors.length > 0) {
       return parseText(before, folders)
         .map(() => undefined)
         .mapErr(configurationFailure)
+    }
     const edited = edit(document)
     if (edited.isErr()) return err(edited.error)
     const after = target.endsWith('.json')

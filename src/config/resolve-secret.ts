@@ -58,8 +58,9 @@ export function readSecretFile(file: string, uid: number | undefined): Result<Ui
   try {
     // Pipes and devices need no check of their owner.
     const [problem] = fs.statSync(file).isFile() ? guardFile(file, uid) : []
-    if (problem !== undefined)
+    if (problem !== undefined) {
       return fail('config-invalid', `secret file ${problem.file} ${problem.message}`, {hint: problem.remedy})
+    }
     const descriptor = fs.openSync(file, 'r')
     try {
       const {mode} = fs.fstatSync(descriptor)

@@ -29,9 +29,11 @@ export function encodeForm(params: Params | undefined): string {
   const form = new URLSearchParams()
   for (const [name, value] of Object.entries(params)) {
     if (value === undefined || value === null) continue
-    if (Array.isArray(value))
+    if (Array.isArray(value)) {
       for (const item of value as readonly (string | number | boolean)[]) form.append(name, scalar(item))
-    else form.append(name, scalar(value as string | number | boolean | bigint))
+    } else {
+      form.append(name, scalar(value as string | number | boolean | bigint))
+    }
   }
 
   return form.toString()

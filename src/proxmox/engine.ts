@@ -122,12 +122,14 @@ export class Engine {
    */
   async request(method: Method, path: string, params?: Params, options: RequestOptions = {}): Promise<Reply> {
     const encoded = encodePath(path)
-    if (encoded === undefined)
+    if (encoded === undefined) {
       throw new RequestError({kind: 'invalid-path'}, {method, path: redact(path, this.#secrets)})
+    }
     const call: Call = {method, path: encoded, params, signal: options.signal}
     const send = () => this.#authenticated(call)
-    if (method !== 'get')
+    if (method !== 'get') {
       return this.#deps.aroundWrite?.({method, path: path.replace(/^\/?/, '/'), params}, send) ?? send()
+    }
     const reply = await send()
     this.#harvest(encoded, reply.data)
     await this.#learnPins(encoded)
@@ -245,8 +247,9 @@ export class Engine {
     const {credentials, endpoints, proxy, trust} = this.#settings
     const session = {endpoints, proxy, trust, learned: this.endpoints.knowledge()}
     if (credentials === undefined) return session
-    if (credentials.kind === 'token')
+    if (credentials.kind === 'token') {
       return {...session, login: {kind: 'token', name: credentials.id, secret: credentials.secret.reveal()}}
+    }
     const secret = (await this.ticket()) ?? credentials.password.reveal()
     return {...session, login: {kind: 'password', name: credentials.username, secret}}
   }

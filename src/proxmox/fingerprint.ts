@@ -43,8 +43,9 @@ interface ProbeOptions {
  */
 export function probeCertificate(url: string, options: ProbeOptions = {}): ResultAsync<ServerCertificate, Failure> {
   const endpoint = normalizeEndpoint(url)
-  if (endpoint === undefined)
+  if (endpoint === undefined) {
     return failAsync('usage', `invalid URL "${url}"`, {hint: 'Use e.g. https://pve1.example.com:8006'})
+  }
   return ResultAsync.fromPromise(probe(endpoint, options), (error) => asFailure(error, endpoint, options.signal))
 }
 

@@ -172,11 +172,13 @@ export class HttpEndpoint {
       }
       const fail = (error: NodeJS.ErrnoException): void =>
         finish(() => {
-          if (given) reject(new ExchangeError(given))
-          else if (error instanceof DialError) reject(new ExchangeError(error.problem))
-          else if (!wasSent())
+          if (given) {
+            reject(new ExchangeError(given))
+          } else if (error instanceof DialError) {
+            reject(new ExchangeError(error.problem))
+          } else if (!wasSent()) {
             reject(new ExchangeError({kind: 'not-connected', reason: 'closed', ...pickErrorCode(error)}))
-          else if (error.code?.startsWith('HPE_') && request.method === 'GET') {
+          } else if (error.code?.startsWith('HPE_') && request.method === 'GET') {
             reject(new ExchangeError({kind: 'protocol', status: 0, detail: 'the response is not HTTP'}))
           } else {
             this.#dropIdle()

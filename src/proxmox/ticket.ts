@@ -129,8 +129,9 @@ export class TicketAuthenticator implements Authenticator {
         return this.#read(second).ticket
       } catch (error) {
         if (!isUnauthorized(error)) throw error
-        if (attempt >= CODE_ATTEMPTS)
+        if (attempt >= CODE_ATTEMPTS) {
           throw new RequestError({kind: 'second-factor', methods: kinds, refused: true}, LOGIN)
+        }
       }
     }
   }

@@ -106,11 +106,12 @@ export class EntryRepository {
     {method, parameters, path}: EntryRequest,
     release: string,
   ): ResultAsync<void, Failure> {
-    if (Object.values(kind.idParts?.(id) ?? {}).includes(''))
+    if (Object.values(kind.idParts?.(id) ?? {}).includes('')) {
       return failAsync('invalid-parameter', `invalid ${kind.noun} "${id}"`, {
         hint: `Use the form ${kind.example}`,
         details: {field: 'ID', value: id},
       })
+    }
     return ResultAsync.fromSafePromise(parameterErrors({release, method, path}, parameters)).andThen((errors) => {
       const [first] = Object.entries(errors)
       if (first === undefined) return okAsync<void, Failure>(undefined)

@@ -59,8 +59,9 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'source':
       return failure('unexpected', `${cannot}: ${describe(problem)}. Nothing was stored`, {details: {reason: 'source'}})
     case 'proxy':
-      if (isWrite(error) && !isRejectedByProxy(problem))
+      if (isWrite(error) && !isRejectedByProxy(problem)) {
         return unknownOutcome(error, what, describe(problem), proxyDetails(problem))
+      }
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
         hint: proxyHint(problem),
         details: {...proxyDetails(problem), endpoint: error.endpoint},
@@ -213,8 +214,9 @@ function fromStatus(error: RequestError, problem: Problem<'status'>, what: strin
 
   const vmid = /\/(?:qemu|lxc)\/(\d+)/.exec(error.path)?.[1]
   const meaning = classifyError(text, vmid)
-  if (meaning && (status !== 501 || meaning.kind === 'not-supported'))
+  if (meaning && (status !== 501 || meaning.kind === 'not-supported')) {
     return withMeaning(meaning, cannot + errorText, details)
+  }
   if (status === 400) {
     return failure('invalid-parameter', cannot + (errorText || 'a parameter is not accepted'), {
       hint: 'The server rejected this. For the options and values that it accepts, see https://pve.proxmox.com/pve-docs/api-viewer/',

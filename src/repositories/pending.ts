@@ -14,8 +14,9 @@ export class PendingRepository {
    * /cluster/sdn/…?pending=1`
    */
   list(pending: Pending, node: string): ResultAsync<string[], Failure> {
-    if (pending === 'network')
+    if (pending === 'network') {
       return this.diff(node).map((diff) => diff.split('\n').filter((line) => /^[+-](?![+-]{2} )/.test(line)))
+    }
     return ResultAsync.combine([this.sdn('zones'), this.sdn('controllers'), this.sdn('vnets')]).andThen(
       ([zones = [], controllers = [], vnets = []]) =>
         // The subnets of a VNet that will be deleted cannot be read.

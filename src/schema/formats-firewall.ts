@@ -33,8 +33,9 @@ function addressProblem(text: string): string | undefined {
   }
   const [start = '', prefix] = text.split('/')
   const address = completed(start)
-  if (!isAddress(address) || (prefix !== undefined && !/^\d+$/.test(prefix)))
+  if (!isAddress(address) || (prefix !== undefined && !/^\d+$/.test(prefix))) {
     return `Cannot determine IP version for ${text}`
+  }
   if (prefix === undefined) return undefined
   const all = bits(address)
   if (Number(prefix) > all.length) return `Prefix length ${prefix} is longer than IP address (${all.length})`
@@ -44,8 +45,9 @@ function addressProblem(text: string): string | undefined {
 /** Aliases and members of IP sets may have host bits, unlike the addresses in a rule. */
 const ipOrCidr: FormatCheck = (value) => {
   const network = /^([^/]+)(?:\/\d+)?$/.exec(value)
-  if (network === null || !isAddress(network[1]!))
+  if (network === null || !isAddress(network[1]!)) {
     return 'value does not look like a valid IP address or CIDR network\n'
+  }
   const problem = addressProblem(withoutHostBits(value))
   return problem === undefined ? undefined : `${problem}\n`
 }
@@ -55,8 +57,9 @@ const ipOrCidrOrAlias: FormatCheck = (value, context) =>
 
 const addresses: FormatCheck = (value, {version}) => {
   if (/^\+\S+$/.test(value)) return value.length > MAX_NAME + 1 ? 'ipset name too long\n' : undefined
-  if ((version === '7.4' ? ALIAS_NAME : SCOPED_ALIAS).test(value))
+  if ((version === '7.4' ? ALIAS_NAME : SCOPED_ALIAS).test(value)) {
     return value.length > MAX_NAME ? 'alias name too long\n' : undefined
+  }
   if (value === '') return undefined
   const items = value.split(',')
   if (items.at(-1) === '') return 'extraneous commas in list\n'
@@ -65,8 +68,9 @@ const addresses: FormatCheck = (value, {version}) => {
     const problem = addressProblem(item)
     if (problem !== undefined) return `invalid IP address: ${problem}\n`
     const itsFamily = item.includes(':') ? 6 : 4
-    if (family !== undefined && family !== itsFamily)
+    if (family !== undefined && family !== itsFamily) {
       return `detected mixed ipv4/ipv6 addresses in address list '${value}'\n`
+    }
     family = itsFamily
   }
   return items.length > 1 && items.some((item) => item.includes('-')) ? "you can't use a range in a list\n" : undefined

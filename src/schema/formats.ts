@@ -49,7 +49,8 @@ export function findFormat(name: string): FormatCheck | undefined {
   const derived = /^(.+)-(a?list|opt)$/.exec(name)
   const base = derived === null ? undefined : BASE_FORMATS[derived[1]!]
   if (base === undefined) return undefined
-  if (derived![2] === 'opt')
+  if (derived![2] === 'opt') {
     return (value, context) => (value === '' || value === '0' ? undefined : base(value, context))
+  }
   return (value, context) => firstProblem(splitList(value), (item) => base(item, context))
 }

@@ -37,8 +37,9 @@ function checkValue(
   if (type === 'array') return checkArray(property, value, path, errors, context)
   if (typeof value === 'object' || typeof value === 'boolean') {
     if (typeof value === 'boolean' && type === 'boolean') return Number(value)
-    if (type !== undefined)
+    if (type !== undefined) {
       addError(errors, path, `type check ('${type}') failed - got ${perlReference(value as object | boolean)}`)
+    }
     return undefined
   }
   const text = String(value)
@@ -69,8 +70,9 @@ function checkArray(
   }
   const checked: ScalarValue[] = []
   for (const [index, item] of (value as unknown[]).entries()) {
-    if (items === undefined) checked.push(String(item))
-    else if (isAbsent(item)) {
+    if (items === undefined) {
+      checked.push(String(item))
+    } else if (isAbsent(item)) {
       if (items.isRequired) addError(errors, `${path}[${index}]`, MISSING)
     } else {
       const result = checkValue(items, item, `${path}[${index}]`, errors, context)
@@ -94,10 +96,12 @@ function textProblem(
   }
   if (pattern !== undefined && !pattern.test(text)) return 'value does not match the regex pattern'
   const {maxLength, minLength, maximum, minimum} = schema
-  if (maxLength !== undefined && text.length > maxLength && [...text].length > maxLength)
+  if (maxLength !== undefined && text.length > maxLength && [...text].length > maxLength) {
     return `value may only be ${maxLength} characters long`
-  if (minLength !== undefined && [...text].length < minLength)
+  }
+  if (minLength !== undefined && [...text].length < minLength) {
     return `value must be at least ${minLength} characters long`
+  }
   if ((maximum !== undefined || minimum !== undefined) && NUMBER.test(text)) {
     if (maximum !== undefined && Number(text) > maximum) return `value must have a maximum value of ${maximum}`
     if (minimum !== undefined && Number(text) < minimum) return `value must have a minimum value of ${minimum}`
@@ -116,8 +120,9 @@ function readParts(properties: CompiledProperties, text: string): Record<string,
     if (part.key === undefined) {
       const key = properties.defaultKey
       if (key === undefined) return 'value without key, but schema does not define a default key\n'
-      if (bareKey !== undefined || (values[key] ?? '0') !== '0')
+      if (bareKey !== undefined || (values[key] ?? '0') !== '0') {
         return `duplicate key in comma-separated list property: ${key}\n`
+      }
       bareKey = key
       values[key] = part.value
       continue
@@ -189,8 +194,9 @@ export function checkObject(
   const checked = Object.create(null) as Record<string, ParameterValue>
   const prefix = path === '' ? '' : `${path}.`
   for (const name of properties.required) {
-    if (isAbsent(values[name]) && variantOf(properties.get(name)!, values)?.isRequired)
+    if (isAbsent(values[name]) && variantOf(properties.get(name)!, values)?.isRequired) {
       addError(errors, prefix + name, MISSING)
+    }
   }
   const unknown: string[] = []
   const names = Object.keys(values)
@@ -208,8 +214,9 @@ export function checkObject(
   }
   for (const name of names) {
     const requires = properties.get(name)?.schema.requires
-    if (requires !== undefined && isAbsent(values[requires]))
+    if (requires !== undefined && isAbsent(values[requires])) {
       addError(errors, prefix + requires, requiresText(context.version, prefix + name))
+    }
   }
   for (const name of unknown) addError(errors, prefix + name, UNKNOWN)
   return checked

@@ -156,7 +156,9 @@ class RunningSimulator implements Simulator {
       startHighAvailability(this.world, routes)
       startBackupScheduler(this.world)
       startGuestsAtBoot(this.world)
-    } else this.load(fixture, this.options.offline)
+    } else {
+      this.load(fixture, this.options.offline)
+    }
     await this.openServers()
     await this.faults.recover()
   }
@@ -173,8 +175,9 @@ class RunningSimulator implements Simulator {
     this.load(data)
     this.chooseToken(data)
     const alive = [...this.world.store.of('nodes').values()].filter((node) => node.power === 'on').map(({node}) => node)
-    for (const server of others)
+    for (const server of others) {
       if (!alive.includes(server.node) || server.node === alive[0]) await this.closeServer(server.node)
+    }
     // the first node's address and certificate stay, even if the node has another name now
     this.servers.delete(main.node)
     const rest = [...this.servers]

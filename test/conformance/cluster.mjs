@@ -134,8 +134,9 @@ function namedFiles(steps) {
     for (const value of Object.values(form ?? {})) {
       const [volid, storage, content] = /^([\w-]+):(iso|vztmpl)\/[^,]+/.exec(String(value)) ?? []
       const exists = recordedCluster.volumes.some((volume) => volume.volid === volid && volume.node === node)
-      if (volid && storage !== 'shared' && !exists)
+      if (volid && storage !== 'shared' && !exists) {
         volids.set(`${node} ${volid}`, {...(content === 'iso' ? image : template), content, volid, node})
+      }
     }
   }
 
@@ -263,8 +264,9 @@ async function happen(sim, comment) {
 
 /** Returns the authentication headers of a step. Its `note` says which credentials are invalid on purpose. */
 function headersFor(world, {auth, note = ''}) {
-  if (!auth && note.includes('wrong token'))
+  if (!auth && note.includes('wrong token')) {
     return {Authorization: 'PVEAPIToken=root@pam!t1=00000000-0000-0000-0000-000000000000'}
+  }
   if (!auth && note.includes('without CSRF token')) return {Cookie: headersFor(world, {auth: 'ticket:root@pam'}).Cookie}
   if (!auth) return {}
   if (!auth.startsWith('ticket:')) {
@@ -340,10 +342,14 @@ function shape(value, at, out) {
     for (const item of value) shape(item, `${at}/*`, out)
   } else if (kind === 'object') {
     out.add(`${at}:object`)
-    for (const [key, item] of Object.entries(value))
-      if (!OPAQUE.test(`${at}/${key}`))
+    for (const [key, item] of Object.entries(value)) {
+      if (!OPAQUE.test(`${at}/${key}`)) {
         shape(item, `${at}/${key.replace(/^(?:vm|ct):\d+$|^n\d$|^[\w+/]{22}$/, '#')}`, out)
-  } else out.add(`${at}:${kind}`)
+      }
+    }
+  } else {
+    out.add(`${at}:${kind}`)
+  }
   return out
 }
 
@@ -486,23 +492,26 @@ const raceText = (answer) =>
     )
 
 function judge({step, index, answer}, {upids, score, misses}, textOf = texts) {
-  if (typeof step.json?.data === 'string' && step.json.data.startsWith('UPID:'))
+  if (typeof step.json?.data === 'string' && step.json.data.startsWith('UPID:')) {
     upids.set(step.json.data, answer.json?.data)
+  }
   score.steps++
   const miss = (level, detail) =>
     misses.push(
       `#${index} ${level} ${step.note} [${step.via} ${step.method} ${decodeURIComponent(step.url).slice(0, 90)}] ${detail}`,
     )
-  if (answer.status !== step.status)
+  if (answer.status !== step.status) {
     return miss('L1', `expected ${step.status} ${step.reason}, got ${answer.status} ${answer.reason}`)
+  }
   score.L1++
   if (textOf(answer) !== textOf(step)) return miss('L2', `expected ${texts(step)}, got ${texts(answer)}`)
   score.L2++
   const [expected, got] = [step, answer].map(({json}) => shape(json?.data, '', new Set()))
   const lacks = [...expected].filter((item) => !got.has(item))
   const extra = [...got].filter((item) => !expected.has(item))
-  if (lacks.length + extra.length > 0)
+  if (lacks.length + extra.length > 0) {
     return miss('L3', `lacks ${lacks.slice(0, 6).join(' ')} | extra ${extra.slice(0, 6).join(' ')}`)
+  }
   score.L3++
 }
 

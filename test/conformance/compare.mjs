@@ -130,8 +130,9 @@ function shapeOf(values) {
   const objects = values.filter(isObject)
   if (objects.length > 0) {
     shape.keys = {}
-    for (const key of keysOf(...objects).sort())
+    for (const key of keysOf(...objects).sort()) {
       shape.keys[key] = shapeOf(objects.filter((object) => key in object).map((object) => object[key]))
+    }
   }
 
   const items = values.filter(Array.isArray).flat()

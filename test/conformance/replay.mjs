@@ -70,8 +70,9 @@ function lookup(document, pointer) {
 /** Replaces the `${variable}` placeholders in all strings of a JSON value. */
 function substitute(value, variables, {isPath = false} = {}) {
   if (Array.isArray(value)) return value.map((item) => substitute(item, variables))
-  if (value !== null && typeof value === 'object')
+  if (value !== null && typeof value === 'object') {
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, substitute(item, variables)]))
+  }
   if (typeof value !== 'string') return value
   return value.replaceAll(/\$\{(\w+)([+-]\d+)?(?:\|(\w+))?\}/g, (_, name, offset, filter) => {
     const found = name === 'now' ? Math.floor(Date.now() / 1000) : variables[name]
@@ -131,8 +132,9 @@ class Session {
   /** Runs a step, and returns its last response. */
   async run(step) {
     const response = await (step.waitTask ? this.#waitForTask(step) : this.#requestUntil(step))
-    for (const [name, pointer] of Object.entries(step.capture ?? {}))
+    for (const [name, pointer] of Object.entries(step.capture ?? {})) {
       this.#variables[name] = lookup(response.json, pointer)[0] ?? undefined
+    }
     return response
   }
 

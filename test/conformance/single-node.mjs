@@ -47,8 +47,9 @@ if (recordings.length === 0) {
 }
 
 const bin = path.join(ROOT, options.source ? 'bin/dev.mjs' : 'bin/run.js')
-if (!options.source && !existsSync(path.join(ROOT, 'oclif.manifest.json')))
+if (!options.source && !existsSync(path.join(ROOT, 'oclif.manifest.json'))) {
   spawnSync(process.execPath, [path.join(ROOT, 'scripts/build/build.mjs')], {stdio: 'inherit'})
+}
 const folder = mkdtempSync(path.join(tmpdir(), 'homelab-conformance-'))
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HOMELAB_'))),
@@ -91,8 +92,9 @@ function printMismatches(results) {
   for (const {index, step, level: reached, problems} of mismatches.slice(0, Number(options['show-mismatches']))) {
     const request = step.waitTask ? `wait ${step.waitTask}` : `${step.method} ${step.path}`
     console.log(`    #${index} ${step.name} [${request}] reached L${reached}`)
-    for (const {at, expected, got, level} of problems.slice(0, 6))
+    for (const {at, expected, got, level} of problems.slice(0, 6)) {
       console.log(`        L${level} ${at}: expected ${JSON.stringify(expected)} got ${JSON.stringify(got)}`)
+    }
   }
 }
 

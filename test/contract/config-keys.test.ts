@@ -8,8 +8,9 @@ describe('config keys', () => {
     const declared = new Map<string, PropertySchema[]>()
     for (const version of PVE_VERSIONS) {
       const {parameters} = loadSchema(version).find('PUT', `/nodes/{node}/${type}/{vmid}/config`)!
-      for (const [key, schema] of Object.entries(parameters.properties ?? {}))
+      for (const [key, schema] of Object.entries(parameters.properties ?? {})) {
         if (!isRequestParameter(key)) declared.set(key, [...(declared.get(key) ?? []), schema])
+      }
     }
 
     it(`every ${type} config key is declared by some release`, () => {

@@ -50,7 +50,7 @@ const propertiesOf = ({parameters}: MethodSchema): Readonly<Record<string, Prope
 
 /** Descriptions in our own words have to agree with those of the API. */
 describe('entries of the configuration', () => {
-  for (const [name, kind] of kinds)
+  for (const [name, kind] of kinds) {
     it(`${name} has only fields and choices that the API has`, () => {
       const methods = methodsOf(kind)
       expect(methods).not.to.deep.equal([])
@@ -66,4 +66,5 @@ describe('entries of the configuration', () => {
         })
       expect(wrong).to.deep.equal([])
     })
+  }
 })

@@ -73,8 +73,9 @@ function staticClosure({outputs}: Metafile, entries: readonly string[]): Closure
   let bytes = 0
   for (const file of files) {
     bytes += outputs[file]?.bytes ?? 0
-    for (const [source, {bytesInOutput}] of Object.entries(outputs[file]?.inputs ?? {}))
+    for (const [source, {bytesInOutput}] of Object.entries(outputs[file]?.inputs ?? {})) {
       if (bytesInOutput > 0) sources.add(source)
+    }
   }
 
   return {builtins: [...builtins], bytes, sources: [...sources]}
@@ -145,8 +146,9 @@ describe('start-up', () => {
 
   it('the license notices cover the SBOM, and the runtime only for binaries', () => {
     const notices = noticesOf(metafile, process.cwd())
-    for (const {name, version} of sbomOf(metafile, process.cwd()).components)
+    for (const {name, version} of sbomOf(metafile, process.cwd()).components) {
       expect(notices).to.contain(`\n${name} ${version} (`)
+    }
     expect(notices).to.contain('Stephen Dolan').and.contain('K.Kosako').and.not.contain('JavaScriptCore')
     expect(standaloneNotices(notices)).to.contain('Stephen Dolan').and.contain('JavaScriptCore')
   })

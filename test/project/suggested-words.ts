@@ -27,20 +27,23 @@ export function suggestionsInSource(): SourceSuggestion[] {
     if (ts.isStringLiteralLike(node)) return [node.text]
     if (ts.isParenthesizedExpression(node) || ts.isSpreadElement(node)) return textsOf(node.expression)
     if (ts.isConditionalExpression(node)) return [...textsOf(node.whenTrue), ...textsOf(node.whenFalse)]
-    if (ts.isArrayLiteralExpression(node))
+    if (ts.isArrayLiteralExpression(node)) {
       return combinations([[' '], ...node.elements.flatMap((element) => [wordsOf(element), [' ']])])
+    }
     if (ts.isTemplateExpression(node)) {
       const spans = node.templateSpans.flatMap(({expression, literal}) => [wordsOf(expression), [literal.text]])
       return combinations([[node.head.text], ...spans])
     }
 
     const declaration = ts.isIdentifier(node) ? checker.getSymbolAtLocation(node)?.valueDeclaration : undefined
-    if (declaration && ts.isVariableDeclaration(declaration) && declaration.initializer)
+    if (declaration && ts.isVariableDeclaration(declaration) && declaration.initializer) {
       return textsOf(declaration.initializer)
+    }
     const type = checker.getTypeAtLocation(node)
     const types = type.isUnion() ? type.types : [type]
-    if (types.length <= MAX_VALUES && types.every((part) => part.isStringLiteral()))
+    if (types.length <= MAX_VALUES && types.every((part) => part.isStringLiteral())) {
       return types.map(({value}) => value)
+    }
     return isList(node) ? [` ${WORDS} `] : [WORD]
   }
 

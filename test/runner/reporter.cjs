@@ -30,7 +30,8 @@ module.exports = class extends Spec {
     const costs = lines.map((line) => JSON.parse(line)).sort((a, b) => b.seconds - a.seconds)
     const total = costs.reduce((sum, {seconds}) => sum + seconds, 0)
     process.stdout.write(`\n  ${costs.length} files used ${Math.round(total)} CPU seconds. The most expensive:\n`)
-    for (const {file, seconds} of costs.slice(0, LISTED_FILES))
+    for (const {file, seconds} of costs.slice(0, LISTED_FILES)) {
       process.stdout.write(`${seconds.toFixed(1).padStart(9)}  ${path.relative('.', file)}\n`)
+    }
   }
 }

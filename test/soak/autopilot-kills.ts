@@ -52,8 +52,9 @@ export async function autopilotKills({
       if (!wasKilled || id === before.run) continue
       for (let attempt = 1; attempt <= 3; attempt++) {
         const resumed = await run(['resume', id, '--json'])
-        if (resumed.exitCode !== 0)
+        if (resumed.exitCode !== 0) {
           broken.push(`round ${round}: resume ended with ${resumed.exitCode}: ${resumed.stdout}`)
+        }
         if (resumed.exitCode === 0) break
       }
 
@@ -70,8 +71,9 @@ export async function autopilotKills({
           backups: stored.filter((backup) => backup.service === name && backup.run === id).length,
           messages: new Set(sent.filter(({service}) => service === name).map((message) => message.id)).size,
         }
-        for (const [what, found] of Object.entries(count))
+        for (const [what, found] of Object.entries(count)) {
           if (found !== 1) broken.push(`round ${round}: ${name} has ${found} ${what}`)
+        }
       }
 
       for (const name of folders) {

@@ -24,8 +24,9 @@ describe('backups that the autopilot reports as ok', () => {
     ['restic', SERVICES / 100],
   ] as const) {
     it(`an ok backup remains after each retention run (${backend}, seed ${SEED})`, async () => {
-      for (let round = 0; round < rounds; round++)
+      for (let round = 0; round < rounds; round++) {
         expect(await retentionTrials(SEED + round, 5, backend)).to.deep.equal([])
+      }
     })
   }
 

@@ -109,7 +109,7 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       const first = await copied()
       const file = fs.openSync(disk, 'r+')
       const changes = Math.round((SIZE * CHANGED) / PIECE)
-      for (let change = 0; change < changes; change++)
+      for (let change = 0; change < changes; change++) {
         fs.writeSync(
           file,
           randomBytes(PIECE * MIB),
@@ -117,6 +117,7 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
           PIECE * MIB,
           Math.floor((change / changes) * (SIZE - PIECE)) * MIB,
         )
+      }
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {

@@ -260,7 +260,7 @@ describe('copies under injected faults', function () {
     fs.rmSync(lab.home, {recursive: true, force: true, maxRetries: 10})
   })
 
-  for (const [name, fault] of Object.entries(FAULTS))
+  for (const [name, fault] of Object.entries(FAULTS)) {
     it(name, async () => {
       repair = () => {}
       lab.configure([lab[fault.place]])
@@ -288,4 +288,5 @@ describe('copies under injected faults', function () {
         ...[0, ''],
       ])
     })
+  }
 })

@@ -39,10 +39,11 @@ function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]):
 }
 
 describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${SEED})`, () => {
-  for (const [index, route] of ROUTES.entries())
+  for (const [index, route] of ROUTES.entries()) {
     it(`copies from ${route} complete despite ${KILLS} kills`, async () => {
       expectWhole([await interrupt(route, {kills: KILLS, cuts: 0}, index)])
     })
+  }
 
   it(`copies complete despite ${CUTS} dropped connections`, async () => {
     const places = Array.from({length: AT_ONCE}, (_, at) =>

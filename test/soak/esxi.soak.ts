@@ -40,8 +40,9 @@ describeAsRoot('a large, sparse ESXi disk', () => {
     lab.proxy.savesSpace = true
     const vm = await lab.host.create('web', {sizeBytes: sizeGib * GIB})
     // There is more data than would fit into the memory or the temporary folder.
-    for (let part = 0; part < 20; part++)
+    for (let part = 0; part < 20; part++) {
       vm.disk().write(Math.floor((part * sizeGib * GIB) / 20 / SECTOR) + 1, randomBytes(3 * sizeGib * MIB))
+    }
     const original = vm.disk().dataFile
     fs.mkdirSync(lab.at('tmp'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1g', 'tmpfs', lab.at('tmp')])
@@ -55,7 +56,8 @@ describeAsRoot('a large, sparse ESXi disk', () => {
 
     expectSameDisk(original, lab.host.vm('web-restored').disk().file)
     expectSameDisk(original, lab.at('files/scsi0-0.vmdk'))
-    for (const file of [lab.archives[0]!, lab.at('files/scsi0-0-flat.vmdk')])
+    for (const file of [lab.archives[0]!, lab.at('files/scsi0-0-flat.vmdk')]) {
       expect(allocatedBytes(file), file).to.be.below(1.1 * allocatedBytes(original))
+    }
   })
 })

@@ -11,7 +11,8 @@ describe(`${ROUNDS} random clusters over the real commands (SOAK_SEED=${SEED})`,
   })
 
   it('a drain empties a node and a return moves its guests back, within every limit', async () => {
-    for (let round = 0; round < ROUNDS; round++)
+    for (let round = 0; round < ROUNDS; round++) {
       expect(await drainTrial(SEED + round, round % 3 !== 0)).to.deep.equal([])
+    }
   })
 })

@@ -68,7 +68,8 @@ describe(`names and VMIDs that are used again at once, in ${ORDERS} random order
     process.stdout.write(`${outcomes.join('\n')}\n`)
     expect(wrongs).to.deep.equal([])
     // Each command did something.
-    for (const command of ['vm create', 'lxc create', 'vm clone', 'vm rename', 'vm template', 'backup restore'])
+    for (const command of ['vm create', 'lxc create', 'vm clone', 'vm rename', 'vm template', 'backup restore']) {
       expect(outcomes.join('\n')).to.contain(`${command}: ok`)
+    }
   })
 })

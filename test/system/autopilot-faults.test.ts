@@ -76,8 +76,9 @@ class Lab {
     const folder = this.at('backups/photos')
     if (!fs.existsSync(folder)) return 0
     return fs.readdirSync(folder).filter((name) => {
-      if (!name.endsWith('.tar.zst') || !fs.existsSync(path.join(folder, name.replace('.tar.zst', '.json'))))
+      if (!name.endsWith('.tar.zst') || !fs.existsSync(path.join(folder, name.replace('.tar.zst', '.json')))) {
         return false
+      }
       return execFileSync('tar', ['-I', 'zstd', '-tf', path.join(folder, name)], {encoding: 'utf8'}).includes('cat.jpg')
     }).length
   }

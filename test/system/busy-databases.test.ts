@@ -75,8 +75,9 @@ describeAsRoot('Backups of busy databases', function () {
   const countTransfers = (container: string): number => Number(sql(container, 'SELECT count(*) FROM transfers;'))
 
   async function waitForServers(): Promise<void> {
-    for (const [container, {client}] of banks)
+    for (const [container, {client}] of banks) {
       await waitInContainer(docker, container, 'sh', '-c', `echo 'SELECT 1;' | ${client}`)
+    }
   }
 
   /** Returns once each database has a new transfer. The writers end when a restore stops their containers. */

@@ -51,7 +51,7 @@ describe('completion in a real shell', () => {
     })
   }
 
-  for (const shell of Object.keys(SHELLS) as (keyof typeof SHELLS)[])
+  for (const shell of Object.keys(SHELLS) as (keyof typeof SHELLS)[]) {
     it(`completes commands, flags and the names of guests in ${shell}`, async () => {
       const script = path.join(folder, `script.${shell}`)
       fs.writeFileSync(script, COMPLETION_SCRIPTS[shell])
@@ -62,6 +62,7 @@ describe('completion in a real shell', () => {
       session.type('homelab proxmox vm sho\tscr\t--outp\tname\r')
       await session.sees(/[\r\n]scratch\r\n/)
     })
+  }
   it('completes in zsh after another installer has called compinit too, and a folder is writable for others', async () => {
     const home = path.join(folder, 'home')
     const open = path.join(home, 'open')

@@ -60,15 +60,17 @@ export function containerFolder(): ContainerFolder {
   mount('-t', 'overlay', '-o', layers, 'overlay', root)
   mount('-t', 'proc', 'proc', path.join(root, 'proc'))
   const devices = {null: '3', zero: '5', random: '8', urandom: '9'}
-  for (const [name, minor] of Object.entries(devices))
+  for (const [name, minor] of Object.entries(devices)) {
     execFileSync('mknod', ['-m', '666', path.join(root, 'dev', name), 'c', '1', minor])
+  }
   // These folders are private, because other programs write to the real ones concurrently.
   const own = ['root', 'mnt'].map((name) => path.join(root, name))
   for (const ownFolder of own) mount('-t', 'tmpfs', 'tmpfs', ownFolder)
   const empty = (): void => {
     const files = own.flatMap((ownFolder) => fs.readdirSync(ownFolder).map((name) => path.join(ownFolder, name)))
-    for (const file of [...files, path.join(root, 'usr/local/bin/homelab')])
+    for (const file of [...files, path.join(root, 'usr/local/bin/homelab')]) {
       fs.rmSync(file, {recursive: true, force: true})
+    }
   }
   write(path.join(root, 'usr/local/sbin/systemctl'), SYSTEMCTL)
   write(path.join(programs, 'ssh'), SSH)
@@ -95,8 +97,9 @@ exec env -i HOME=/root PATH="$PATH" chroot ${root} "$@"`,
     },
     remove() {
       execFileSync('chroot', [root, 'systemctl', 'stop'])
-      for (const name of ['root/proc', 'root/root', 'root/mnt', 'root', ''])
+      for (const name of ['root/proc', 'root/root', 'root/mnt', 'root', '']) {
         execFileSync('umount', ['-l', path.join(folder, 'disk', name)])
+      }
       fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
     },
   }

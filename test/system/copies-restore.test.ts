@@ -27,7 +27,7 @@ describe('copies', () => {
     fs.rmSync(lab.home, {recursive: true, force: true, maxRetries: 10})
   })
 
-  for (const backend of ['files', 'restic'])
+  for (const backend of ['files', 'restic']) {
     it(`copies from ${backend} restore everything on a new machine @smoke`, async () => {
       lab.prepareCloud()
       lab.configure([lab.usb, lab.cloud], {backend})
@@ -62,8 +62,9 @@ describe('copies', () => {
       for (const folder of ['photos', 'restored']) expect(lab.difference(path.join(other, folder))).to.equal('')
       fs.rmSync(other, {recursive: true, maxRetries: 10})
     })
+  }
 
-  for (const backend of ['files', 'restic'])
+  for (const backend of ['files', 'restic']) {
     it(`copies from ${backend} restore a single file or folder`, async () => {
       lab.configure([lab.usb], {backend})
       fs.mkdirSync(lab.at('photos/trip'))
@@ -94,12 +95,13 @@ describe('copies', () => {
       expect(fs.readFileSync(lab.at('out/trip/3.jpg'), 'utf8')).to.equal('land')
       expect((await restore('../../etc/passwd', '--from', 'usb')).exitCode).to.equal(5)
     })
+  }
 
   const MIXED = {
     'an archive folder from restic backups': ['restic', 'files', 'usb/photos'],
     'a restic repository from archives': ['files', 'restic', 'usb/restic/snapshots'],
   } as const
-  for (const [what, [primary, backend, stored]] of Object.entries(MIXED))
+  for (const [what, [primary, backend, stored]] of Object.entries(MIXED)) {
     it(`copies in ${what} can be verified, and restored to a folder, by path and in place`, async () => {
       const repository = lab.at(primary === 'restic' ? 'main/restic' : 'usb/restic')
       const restic = {repository, repository_password_file: lab.at('cloud.password')}
@@ -138,6 +140,7 @@ describe('copies', () => {
       shell('diff -r --no-dereference photos disk/photos')
       expect(shell('readlink srv; stat -c %a . disk/photos/cat.jpg')).to.equal('disk\n750\n640\n')
     })
+  }
 
   it('a restore uses the nearest destination, whatever their order in the config file', async () => {
     lab.prepareCloud()
@@ -175,7 +178,7 @@ describe('copies', () => {
     'a file with data is gone': (pack: string) => fs.rmSync(pack),
     'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
   }
-  for (const [what, damage] of Object.entries(DAMAGES))
+  for (const [what, damage] of Object.entries(DAMAGES)) {
     it(`a copy restores everything if restic reports that ${what}`, async () => {
       lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
@@ -196,6 +199,7 @@ describe('copies', () => {
       const inPlace = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
       expect([inPlace.exitCode, lab.difference(lab.at('out'))], JSON.stringify(inPlace)).to.deep.equal([0, ''])
     })
+  }
 
   it('a restore falls back to a copy for any read error of restic, unless the target is at fault', async () => {
     lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
@@ -286,7 +290,7 @@ describe('copies', () => {
     'a link': ['photos/link', 'photos', 0],
     'an empty folder': ['outside/file', '', 5],
   } as const
-  for (const [what, [folder, root, exitCode]] of Object.entries(FORGERIES))
+  for (const [what, [folder, root, exitCode]] of Object.entries(FORGERIES)) {
     it(`a forged copy cannot reach other files through ${what}`, async () => {
       lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
@@ -301,6 +305,7 @@ describe('copies', () => {
       expect(restored.exitCode, JSON.stringify(restored.result)).to.equal(exitCode)
       expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
     })
+  }
 
   it('without a copy, a restore of a damaged backup salvages the readable files on every attempt', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})

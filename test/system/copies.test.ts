@@ -271,8 +271,9 @@ describe('copies', () => {
 
     const run = async (name: string, ...argv: string[]) =>
       (await lab.run(...argv, '--file', lab.at(`${name}.yaml`))).result
-    for (const name of ['one', 'two', 'one', 'two'])
+    for (const name of ['one', 'two', 'one', 'two']) {
       expect((await run(name, 'backup', 'run')).results[0]).to.include({ok: true})
+    }
     for (const [name, ...from] of [['one'], ['two'], ['one', '--from', 'usb'], ['two', '--from', 'usb']] as const) {
       const to = lab.at(`restored-${name}${from.length}`)
       expect(await run(name, 'backup', 'restore', 'app', '--to', to, ...from)).to.include({target: to})
@@ -439,8 +440,9 @@ describe('copies', () => {
         promisify(execFile)(RUNTIME, [PROGRAM, 'autopilot', ...words], {env, timeout: 120_000, killSignal: 'SIGKILL'})
       await run('backup', 'restore', 'photos', '--from', 'cloud', '--to', lab.at('restored'))
       expect(lab.difference(lab.at('restored'))).to.equal('')
-      for (const command of ['status', 'check'])
+      for (const command of ['status', 'check']) {
         expect((await run(command).catch((error) => error)).stdout).to.match(/main\b.* does not answer/)
+      }
       // A place for copies holds up no backups either.
       lab.configure([{name: 'nas', root: lab.at('main')}], {root: lab.at('local')})
       const {stdout} = await run('backup', 'run', '--json').catch((error) => error)

@@ -140,7 +140,7 @@ describe('actions of the dashboard', () => {
     'with --read-only': () => [readOnly, sent()],
   }
 
-  for (const action of ACTIONS)
+  for (const action of ACTIONS) {
     it(`${action} has no effect unless it is asked for by a form of the dashboard`, async () => {
       const before = await effects()
       for (const [how, request] of Object.entries(REFUSED)) {
@@ -150,8 +150,9 @@ describe('actions of the dashboard', () => {
         expect(await effects(), how).to.deep.equal(before)
       }
     })
+  }
 
-  for (const action of ACTIONS)
+  for (const action of ACTIONS) {
     it(`refuses to ${action} if the form does not name the current plan`, async () => {
       const before = await effects()
       for (const digest of [{}, {digest: 'of-another-plan'}]) {
@@ -163,6 +164,7 @@ describe('actions of the dashboard', () => {
 
       expect(await effects()).to.deep.equal(before)
     })
+  }
 
   it('begins each of them, also when somebody presses the button twice', async () => {
     for (const action of ACTIONS) {
@@ -179,8 +181,9 @@ describe('actions of the dashboard', () => {
       expect(await effects(), action).not.to.deep.equal(before)
       expect(answers[1]?.location).to.equal(answers[0]?.location)
       // Only one run at a time can work on a service.
-      while ((await site.visit('/api/v1/runs')).page.includes('"active":true'))
+      while ((await site.visit('/api/v1/runs')).page.includes('"active":true')) {
         await new Promise((resolve) => void setTimeout(resolve, 50))
+      }
       expect((await site.visit(path, form)).location, action).to.equal(answers[0]?.location)
     }
   })

@@ -204,15 +204,17 @@ describe('controls of the dashboard', () => {
     for (const service of ['/services/photos', '/services/dns']) {
       await page.goto(inSession(page, service))
       addresses.push(service)
-      for (const link of await page.locator('.actions a').all())
+      for (const link of await page.locator('.actions a').all()) {
         addresses.push(routeOf((await link.getAttribute('href'))!))
+      }
     }
 
     const names = new Set<string | null>()
     for (const address of addresses) {
       await page.goto(inSession(page, address))
-      for (const control of await page.locator('input:not([type=hidden]), select, textarea').all())
+      for (const control of await page.locator('input:not([type=hidden]), select, textarea').all()) {
         names.add(await control.getAttribute('name'))
+      }
     }
 
     expect([...names]).to.have.members(['answer', 'as', 'backup', 'for', 'group', 'q', 'show', 'to'])

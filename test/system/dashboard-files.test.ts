@@ -181,13 +181,15 @@ describe('deleted files in the dashboard', () => {
     const page = await open({javaScriptEnabled: false})
     const restore = `${page.url()}/do/restore`
     const preview = (file: string) => page.goto(`${restore}?${new URLSearchParams({path0: file})}`)
-    for (const file of ['/etc/passwd', `${at('trip')}/../../backups`, 'cat.jpg', '/.homelab', `${at('cat.jpg')}\0`])
+    for (const file of ['/etc/passwd', `${at('trip')}/../../backups`, 'cat.jpg', '/.homelab', `${at('cat.jpg')}\0`]) {
       expect((await preview(file))!.status(), file).to.be.within(400, 499)
+    }
 
     await preview(at('cat.jpg'))
     const form: Record<string, string> = {}
-    for (const field of await page.locator('form.action :is(input, select)').all())
+    for (const field of await page.locator('form.action :is(input, select)').all()) {
       form[(await field.getAttribute('name'))!] = await field.inputValue()
+    }
     const {origin} = new URL(restore)
     const post = async (fields: Record<string, string>, headers: Record<string, string> = {}): Promise<number> =>
       (await page.request.post(restore, {form: {...form, ...fields}, headers: {Origin: origin, ...headers}})).status()

@@ -169,8 +169,9 @@ describe('dashboard', () => {
     page.on('console', (message) => complaints.push(`${page.url()}: ${message.text()}`))
     page.on('pageerror', (error) => complaints.push(`${page.url()}: ${error.message}`))
     page.on('request', (request) => {
-      if (new URL(request.url()).host !== login.host && !request.url().startsWith('data:'))
+      if (new URL(request.url()).host !== login.host && !request.url().startsWith('data:')) {
         complaints.push(request.url())
+      }
     })
     await page.goto(login.href)
     expect(page.url().replace(login.origin, '')).to.match(/^\/s\/[\w-]+\/$/)
@@ -187,8 +188,9 @@ describe('dashboard', () => {
       // Content that is still loading is part of the page too.
       await page.waitForSelector('[data-busy]', {state: 'detached'})
       await page.evaluate(axe.source)
-      if (address === 'backups')
+      if (address === 'backups') {
         expect(await page.locator('.survival th').allTextContents()).to.include.members(['nas', 'pve1'])
+      }
       if (/^services\/git(\?|$)/.test(address)) await page.waitForSelector('.uplot')
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({colorScheme})
@@ -285,8 +287,9 @@ describe('dashboard', () => {
     expect(stdout).to.contain('link -> /etc/passwd').and.contain('img src=x')
     // The target of a symbolic link is not in the backup.
     expect(await (await get('download', {path: `${photos}/trip/link`})).text()).not.to.contain('root:x')
-    for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/'])
+    for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/']) {
       expect((await get('download', {backup: backup!, path: outside})).ok, outside).to.equal(false)
+    }
     expect((await get('download', {path: photos})).status, 'a download that needs a choice').to.equal(409)
     // The files are deleted once they were sent.
     await downloadsAreDeleted()
@@ -314,8 +317,9 @@ describe('dashboard', () => {
   async function downloadsAreDeleted(): Promise<void> {
     const isDownload = (name: string): boolean =>
       name.startsWith('homelab-process-') && name.split(/[-_]/).includes(String(server.pid))
-    while (fs.readdirSync('/var/tmp').some((name) => isDownload(name)))
+    while (fs.readdirSync('/var/tmp').some((name) => isDownload(name))) {
       await new Promise((resolve) => void setTimeout(resolve, 20))
+    }
   }
 
   it('restores a held backup from the notice on the overview, and acknowledges the notice', async () => {

@@ -41,8 +41,9 @@ describe('the forced command of a deployed SSH key', () => {
         lab.gate = (program, words, configOf) => {
           write('gate.pl', program.replace('"configs": "/etc/pve"', `"configs": "${home}"`))
           fs.rmSync(at('lxc'), {recursive: true, force: true})
-          for (const vmid of words.join(' ').match(/\b\d{3,4}\b/g) ?? [])
+          for (const vmid of words.join(' ').match(/\b\d{3,4}\b/g) ?? []) {
             if (configOf(Number(vmid)) !== undefined) write(`lxc/${vmid}.conf`, configOf(Number(vmid))!)
+          }
           const env = {PATH: `${at('bin')}:/usr/bin:/bin`, SSH_ORIGINAL_COMMAND: shellLine(words)}
           const {status, stderr} = spawnSync('perl', [at('gate.pl')], {env, encoding: 'utf8'})
           expect(stderr).not.to.contain('gate.pl')
@@ -142,8 +143,9 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
 
     it('refuses shell syntax, a shell, SFTP, forwarding, other addresses, and everything if its file is missing', async () => {
       await installGate()
-      for (const end of ['; id', ' && id', '\nid', ' $(id)', ' >file'])
+      for (const end of ['; id', ' && id', '\nid', ' $(id)', ' >file']) {
         expect(client('ssh', [login, `pct exec 200 -- true${end}`]).status, end).to.equal(GATE_REFUSAL.exitCode)
+      }
       expect(client('ssh', ['-T', login], 'id').status).to.equal(GATE_REFUSAL.exitCode)
       expect(client('sftp', ['-b', '-', login], 'ls').status).not.to.equal(0)
       expect(client('ssh', ['-W', `127.0.0.1:${port}`, login]).stderr).to.contain('forwarding failed')

@@ -152,8 +152,9 @@ describeAsRoot('Docker applications as they were started', () => {
     const folder = at('cloud')
     write(`${folder}/compose.yaml`, {services: {master: service({volumes: ['own:/data']})}, volumes: {own: {}}})
     compose(folder, 'up -d')
-    for (const name of ['files', 'restore'])
+    for (const name of ['files', 'restore']) {
       run(name, '--label=com.docker.compose.project=cloud', '--volume=files:/data')
+    }
     docker.run('docker', 'stop', 'restore')
     const app = configured({compose: folder})
     await succeeded(app.power('stop'))

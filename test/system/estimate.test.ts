@@ -39,15 +39,17 @@ function randomBytes(size: number): Buffer {
 
 function text(bytes: number): string {
   const words: string[] = []
-  for (let length = 0; length < bytes; length += words.at(-1)!.length + 1)
+  for (let length = 0; length < bytes; length += words.at(-1)!.length + 1) {
     words.push(WORDS[Math.floor(WORDS.length * random() ** 2)]!)
+  }
   return words.join(' ').slice(0, bytes)
 }
 
 /** Photos, with a new one each day, and a dump that changes completely. */
 function change(folder: string, day: number): void {
-  for (let index = 0; index < (day === 0 ? 8 : 1); index++)
+  for (let index = 0; index < (day === 0 ? 8 : 1); index++) {
     fs.writeFileSync(path.join(folder, `${day}-${index}.jpg`), randomBytes(1.5 * MIB))
+  }
   fs.writeFileSync(path.join(folder, 'dump.sql'), text(2 * MIB))
 }
 

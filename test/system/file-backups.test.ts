@@ -42,8 +42,9 @@ function makeTree(folder: string): void {
   fs.writeFileSync(at('empty'), '')
   fs.linkSync(at('secret/key'), at('hard link'))
   fs.symlinkSync('secret/nowhere', at('dangling'))
-  for (const name of ['-rf', 'new\nline', 'tab\there', 'ünïcode ☃', 'quote\'"`$(id)', ' blank ', '*', 'back\\slash'])
+  for (const name of ['-rf', 'new\nline', 'tab\there', 'ünïcode ☃', 'quote\'"`$(id)', ' blank ', '*', 'back\\slash']) {
     fs.writeFileSync(at(name), name)
+  }
   fs.writeFileSync(Buffer.concat([Buffer.from(at('latin-')), Buffer.from([0xe9])]), 'not UTF-8')
   fs.writeFileSync(at(`long-${'x'.repeat(240)}`), 'long')
   const sparse = fs.openSync(at('sparse'), 'w')
@@ -137,8 +138,9 @@ describe('file backups', () => {
         expect(fs.readFileSync(path.join(lab.source, 'year/trip 1'), 'utf8')).to.equal('today')
         expect(fs.statSync(path.dirname(folder)).mode & 0o777).to.equal(0o711)
         // restic itself may need a link, such as /etc/resolv.conf.
-        if (backend === 'restic')
+        if (backend === 'restic') {
           expect(fs.lstatSync(path.join(folder, 'dangling'), {bigint: true}).ctimeNs).to.equal(link.ctimeNs)
+        }
       })
 
       it('one file comes back in place with its deleted parent, but not through a link or from damaged data', async () => {
@@ -246,8 +248,9 @@ describe('file backups', () => {
           fs.symlinkSync(name === 'folder' ? victim : path.join(victim, 'a'), replaced)
           await succeeded(lab.restore(backup))
           expect(fs.readFileSync(path.join(victim, 'a'), 'utf8')).to.equal('victim')
-          for (const file of ['folder/a', 'file'])
+          for (const file of ['folder/a', 'file']) {
             expect(fs.readFileSync(path.join(lab.source, file), 'utf8')).to.equal('backup')
+          }
         })
       }
 
@@ -459,8 +462,9 @@ describe('file backups', () => {
       lab.write('photo', 'photo')
       await backUp()
       const pre = `mv ${lab.root} ${lab.root}.unplugged && mkdir ${lab.root}`
-      for (const service of [{...lab.service, pre}, lab.service])
+      for (const service of [{...lab.service, pre}, lab.service]) {
         expect(isUnreachableFailure(await failed(lab.backUp(service)))).to.equal(true)
+      }
       expect(fs.readdirSync(lab.root)).to.deep.equal([])
     })
 

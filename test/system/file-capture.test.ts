@@ -41,8 +41,9 @@ describe('capturing the files of a service', () => {
   /** Puts scripts before the real programs. */
   function stubs(scripts: Readonly<Record<string, string>>): Programs {
     fs.mkdirSync(at('bin'), {recursive: true})
-    for (const [name, script] of Object.entries(scripts))
+    for (const [name, script] of Object.entries(scripts)) {
       fs.writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, {mode: 0o755})
+    }
     return new Programs({...process.env, PATH: `${at('bin')}:${process.env['PATH']}`})
   }
 
@@ -139,11 +140,12 @@ describe('capturing the files of a service', () => {
       ;(await readInto(drain, service, failingAt(0)))._unsafeUnwrap()
       const calls = fs.statSync(at('calls')).size
       expect(calls).to.be.within(2, 13)
-      for (let call = 1; call <= calls; call++)
+      for (let call = 1; call <= calls; call++) {
         expect(
           isUnreachableFailure((await readInto(drain, service, failingAt(call)))._unsafeUnwrapErr()),
           `${call}`,
         ).to.equal(true)
+      }
     })
   })
 

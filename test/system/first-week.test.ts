@@ -109,8 +109,9 @@ for (const viewport of [PHONE, DESKTOP]) {
 
     before(async () => {
       home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-week-'))
-      for (const folder of ['documents', 'photos/trip', 'backups', 'usb'])
+      for (const folder of ['documents', 'photos/trip', 'backups', 'usb']) {
         fs.mkdirSync(path.join(home, folder), {recursive: true})
+      }
       for (const name of PHOTOS) fs.writeFileSync(path.join(home, 'photos/trip', name), `photo ${name}`)
       fs.writeFileSync(path.join(home, 'documents/taxes.txt'), 'paid')
       fs.writeFileSync(path.join(home, 'photos/cat.jpg'), 'purr')

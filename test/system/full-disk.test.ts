@@ -9,7 +9,7 @@ import {runCommand} from '../helpers/cli/run-command.js'
 
 const MIB = 2 ** 20
 
-for (const backend of ['files', 'restic'])
+for (const backend of ['files', 'restic']) {
   describe(`a full backup disk with the backend ${backend}`, function () {
     this.timeout(240_000)
     let home: string
@@ -64,3 +64,4 @@ for (const backend of ['files', 'restic'])
       expect(freeBytes()).to.be.above(46 * MIB)
     })
   })
+}

@@ -135,8 +135,9 @@ describe('immutable destinations', () => {
 
   it('reports an S3 bucket that allows deletion, and restic ignores the probes there', async () => {
     lab.prepareCloud()
-    for (const folder of ['data', 'index', 'keys', 'snapshots'])
+    for (const folder of ['data', 'index', 'keys', 'snapshots']) {
       s3.objects.set(`${folder}/homelab-probe`, Buffer.from('x'))
+    }
     lab.configure([{...lab.cloud, immutable: true}])
     await lab.run('backup', 'run')
     const {result} = await lab.run('status', 'photos')

@@ -66,7 +66,8 @@ describe('inventory and ssh-config with real programs', () => {
       expect(lines.filter((line) => line.startsWith('proxycommand'))).to.deep.equal([])
     }
 
-    for (const host of ['github.com', 'localhost', 'pve1', '192.0.2.11'])
+    for (const host of ['github.com', 'localhost', 'pve1', '192.0.2.11']) {
       expect(settings(host)).to.include(`hostname ${host}`)
+    }
   })
 })

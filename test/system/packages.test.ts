@@ -23,8 +23,9 @@ class Packages {
   #runs = 0
 
   constructor() {
-    for (const folder of ['repo', 'lists/partial', 'cache/archives/partial', 'dpkg/updates', 'dpkg/info', 'run'])
+    for (const folder of ['repo', 'lists/partial', 'cache/archives/partial', 'dpkg/updates', 'dpkg/info', 'run']) {
       fs.mkdirSync(this.file(folder), {recursive: true})
+    }
     for (const file of ['dpkg/status', 'dpkg/available']) fs.writeFileSync(this.file(file), '')
     fs.writeFileSync(this.file('sources.list'), `deb [trusted=yes] file:${this.file('repo')} ./\n`)
     fs.writeFileSync(
@@ -47,8 +48,9 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
     fs.mkdirSync(control, {recursive: true})
     const about = `Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: x <x@example.org>\n${fields && `${fields}\n`}Description: x\n`
     fs.writeFileSync(path.join(control, 'control'), about)
-    for (const [script, text] of Object.entries(scripts))
+    for (const [script, text] of Object.entries(scripts)) {
       fs.writeFileSync(path.join(control, script), `#!/bin/sh\n${text}\n`, {mode: 0o755})
+    }
     const archive = this.file(`repo/${name}_${version}.deb`)
     execFileSync('dpkg-deb', ['-b', this.file(`build/${name}`), archive], {stdio: 'ignore'})
     const sum = execFileSync('sha256sum', [archive], {encoding: 'utf8'}).split(' ')[0]

@@ -141,10 +141,11 @@ describe('programs that the autopilot starts', () => {
 
     // loginctl only runs when the daemon is installed, cp only for nested mounts of a real container, and true only on other hosts.
     expect([...all].filter((name) => !seen.has(name))).to.have.members(['cp', 'loginctl', 'true'])
-    for (const [name, secrets] of seen)
+    for (const [name, secrets] of seen) {
       expect(
         [...secrets].filter((secret) => OWN[name]?.includes(secret) !== true),
         name,
       ).to.deep.equal([])
+    }
   })
 })

@@ -20,8 +20,9 @@ describe('the recovery kit with real OpenSSH', () => {
     const text = (await kitFor('sftp:friend:/lab')).ssh.config
     fs.writeFileSync(path.join(folder, 'new'), text!)
     const resolved = execFileSync('ssh', ['-F', path.join(folder, 'new'), '-G', 'friend'], {encoding: 'utf8'})
-    for (const line of ['hostname attic.example.org', 'port 2222', 'user ann', 'proxyjump gate'])
+    for (const line of ['hostname attic.example.org', 'port 2222', 'user ann', 'proxyjump gate']) {
       expect(resolved).to.contain(`${line}\n`)
+    }
     for (const [repository, words] of [
       ['sftp://bob@nas.example.org:2222//lab', '-p 2222 bob@nas.example.org'],
       ['sftp:bob@nas.example.org:/lab', 'bob@nas.example.org'],

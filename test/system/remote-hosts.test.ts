@@ -65,8 +65,9 @@ describe('backups of other hosts', () => {
 
   it('the database of a Proxmox VE node is copied through SQLite', async () => {
     for (const name of ['etc/pve', 'etc/network', 'lib/pve-cluster']) fs.mkdirSync(at(name), {recursive: true})
-    for (const name of ['etc/pve/user.cfg', 'etc/network/interfaces', 'etc/hosts', 'etc/hostname'])
+    for (const name of ['etc/pve/user.cfg', 'etc/network/interfaces', 'etc/hosts', 'etc/hostname']) {
       fs.writeFileSync(at(name), name)
+    }
     const database = at('lib/pve-cluster/config.db')
     execFileSync('sqlite3', [
       database,

@@ -225,8 +225,9 @@ describe('restic repositories', () => {
       streamOf(lab.tar(), lost),
       streamOf(Buffer.alloc(0), lost),
       streamOf(lab.tar().subarray(0, 512)),
-    ])
+    ]) {
       failures.push((await lab.store(await lab.open(repository), payload))._unsafeUnwrapErr().kind)
+    }
     expect(failures).to.deep.equal(['unreachable', 'unreachable', 'check-failed'])
     expect(JSON.parse(lab.restic(repository, 'snapshots', '--json'))).to.deep.equal([])
   })

@@ -94,8 +94,9 @@ for (const {minor, program} of resticVersions()) {
       const receipt = await backUp(folder)
       const checks = async (readBack: object) => {
         lab.commands()
-        for (let run = 0; run < 2; run++)
+        for (let run = 0; run < 2; run++) {
           await succeeded((await lab.open(folder, {readBack})).verify(receipt, 'routine'))
+        }
         return lab.commands().filter((command) => command.startsWith('check'))
       }
 

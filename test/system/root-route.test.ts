@@ -73,7 +73,7 @@ describe('root-only options, snippets and setup scripts through a real SSH serve
     }
   })
 
-  for (const shell of ['dash', 'busybox ash'])
+  for (const shell of ['dash', 'busybox ash']) {
     describe(`lxc create --user-data with ${shell}`, () => {
       const create = (exitCode: number) =>
         run(exitCode, 'lxc', 'create', 'new', 'debian-12', '--user-data', at('setup'), '--if-not-exists')
@@ -196,14 +196,16 @@ SESSION=$SESSION PLACE=container TMPDIR=${at('tmp')} exec "$@"`,
         expect((await run(0, 'lxc', 'list', '-o', 'name')).stdout).not.to.contain('new')
       })
     })
+  }
 
   it('keeps a snippet in its folder', async () => {
     await run(0, 'storage', 'set', 'local', '--content', 'snippets')
     program('$(attack)', 'attack')
     const upload = ['snippet', 'upload', '$(attack)', '--storage', 'local', '--force']
     await run(2, ...upload)
-    for (const name of ['../attacked', 'a/../../attacked', '..', '-rf', 'a;attack', 'a\nattack'])
+    for (const name of ['../attacked', 'a/../../attacked', '..', '-rf', 'a;attack', 'a\nattack']) {
       await run(2, ...upload, `--name=${name}`)
+    }
     fs.symlinkSync(at('attacked'), at('snippets/hook.sh'))
     await run(0, ...upload, '--name', 'hook.sh')
 

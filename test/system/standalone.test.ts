@@ -25,11 +25,12 @@ describe('the standalone binary', () => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-alone-'))
     const built = path.join(ROOT, 'release/homelab')
     // Other tests may be using the file.
-    if (process.env['STANDALONE'] === undefined)
+    if (process.env['STANDALONE'] === undefined) {
       execFileSync(process.execPath, ['scripts/release/standalone.mjs'], {
         cwd: ROOT,
         stdio: ['ignore', 'ignore', 'inherit'],
       })
+    }
     fs.copyFileSync(built, path.join(home, 'homelab'))
   })
   after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
@@ -104,8 +105,9 @@ describe('the standalone binary', () => {
     }
     const left = async (): Promise<string[]> => {
       const found: string[] = []
-      for (const kind of ['lxc', 'token', 'user', 'group', 'role', 'pool'])
+      for (const kind of ['lxc', 'token', 'user', 'group', 'role', 'pool']) {
         found.push((await run(kind, 'list', '--jq', 'map(select(tostring | test("autopilot"; "i"))) | length')).trim())
+      }
       return found
     }
     const file = path.join(home, 'deployed.yaml')

@@ -40,7 +40,7 @@ describe('top', () => {
     [80, false],
     [40, true],
     [40, false],
-  ] as const)
+  ] as const) {
     it(`top lists the busiest guests first, sorts and filters: ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
       start(cols, colors)
       const screens: string[] = []
@@ -56,6 +56,7 @@ describe('top', () => {
       await session.sees('EXIT=0')
       expectScreens(`top-${cols}`, screens)
     })
+  }
 
   it('top runs commands for the selected guest, and returns to the list', async () => {
     start(100, false)

@@ -138,10 +138,11 @@ describeAsRoot('an Unraid server', function () {
 
     server.write('/boot/config/super.dat', 'newer assignments')
     server.write('/boot/config/domain.cfg', 'a mistake')
-    for (const part of ['tower', 'tower --path /boot/config/super.dat', 'settings'])
+    for (const part of ['tower', 'tower --path /boot/config/super.dat', 'settings']) {
       expect((await lab.homelab(`backup restore ${part} --in-place --yes`, 8)).stderr).to.contain(
         'overwrite a data disk',
       )
+    }
     await lab.homelab('backup restore tower --in-place --yes --path /boot/config/domain.cfg')
     expect(server.read('/boot/config/domain.cfg')).to.contain('SERVICE')
     expect(server.read('/boot/config/super.dat')).to.equal('newer assignments')

@@ -108,8 +108,9 @@ describe('interactive prompts', () => {
   before(async () => {
     cluster = await startCluster({speed: 'instant'})
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-wizards-'))
-    for (const argv of ['snapshot create db before-upgrade', 'backup run db --storage nas'])
+    for (const argv of ['snapshot create db before-upgrade', 'backup run db --storage nas']) {
       expect((await cluster.run(['proxmox', ...argv.split(' ')])).exitCode).to.equal(0)
+    }
   })
 
   afterEach(async function () {
@@ -134,8 +135,8 @@ describe('interactive prompts', () => {
     })
   }
 
-  for (const [name, [argv, ...steps]] of Object.entries(WIZARDS))
-    for (const [cols, colors] of TERMINALS)
+  for (const [name, [argv, ...steps]] of Object.entries(WIZARDS)) {
+    for (const [cols, colors] of TERMINALS) {
       it(`${name}, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
         const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8'}
         const env = {
@@ -160,8 +161,10 @@ describe('interactive prompts', () => {
         const {text} = await session.screen()
         expectScreens(`${name.replace(' ', '-')}-${cols}`, [...screens, text])
       })
+    }
+  }
 
-  for (const [cols, colors] of TERMINALS)
+  for (const [cols, colors] of TERMINALS) {
     it(`auth login, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
       const home = fs.mkdtempSync(path.join(folder, 'login-'))
       const places = {HOME: home, HOMELAB_CONFIG_DIR: home, HOMELAB_CACHE_DIR: home, LANG: 'C.UTF-8'}
@@ -188,4 +191,5 @@ describe('interactive prompts', () => {
       await session.sees('EXIT=0')
       expect(fs.readFileSync(path.join(home, 'config.yaml'), 'utf8')).to.contain(`root@pam!at${cols}${colors}`)
     })
+  }
 })

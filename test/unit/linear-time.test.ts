@@ -77,8 +77,9 @@ describe('hostile text', () => {
   it('an error is parsed in linear time', () => {
     expectLinear((many) => {
       expect(classifyError(many('lxc-usernsexec  tar xpf ', 5))?.kind).to.equal('task-failed')
-      for (const text of ['shutdown', 'VM is locked (', "failed to open file '"])
+      for (const text of ['shutdown', 'VM is locked (', "failed to open file '"]) {
         expect(classifyError(many(text))).to.equal(undefined)
+      }
       const forbidden = new RequestError(
         {kind: 'status', status: 403, reason: '', text: many('(/', 2)},
         {method: 'get', path: '/nodes'},
@@ -89,8 +90,9 @@ describe('hostile text', () => {
 
   it('a parameter error is parsed in linear time', () => {
     expectLinear((many) => {
-      for (const text of [' ', "type check ('a') failed - got '"])
+      for (const text of [' ', "type check ('a') failed - got '"]) {
         expect(explainProblem(`a${many(text)}b`, '9.2')).to.match(/^a/)
+      }
     })
   })
 
@@ -101,8 +103,9 @@ describe('hostile text', () => {
 
   it('an address is parsed in linear time', () => {
     expectLinear((many) => {
-      for (const text of [`:${many('.')}:`, `:${many('.')}:.`, `${many(':')}.`])
+      for (const text of [`:${many('.')}:`, `:${many('.')}:.`, `${many(':')}.`]) {
         expect(parseIp(text)).to.equal(undefined)
+      }
     })
   })
 

@@ -15,8 +15,9 @@ describe('the reference', () => {
 
   before(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-reference-'))
-    for (const part of ['chunks', 'cli', 'commands'])
+    for (const part of ['chunks', 'cli', 'commands']) {
       fs.symlinkSync(path.join(root, 'dist', part), path.join(folder, part))
+    }
     const command = {
       aliases: [],
       args: {name: {description: '.TH "a\\fBb"', name: 'name'}},

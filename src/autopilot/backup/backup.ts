@@ -199,8 +199,9 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
       const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed, stopWarning}))
       const {receipt} = made
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
-      if (made.cleanupFailure !== undefined)
+      if (made.cleanupFailure !== undefined) {
         return err(stillStoppedFailure(service.name, receipt.id, made.cleanupFailure))
+      }
 
       const leftOut = (receipt.components ?? []).filter((component) => component.leftOut && !component.isIntended)
       const result = {

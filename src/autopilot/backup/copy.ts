@@ -191,10 +191,11 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
     for (const target of bundles) {
       const refreshed = await refreshBundle(autopilot, target, {run})
-      if (refreshed.isErr())
+      if (refreshed.isErr()) {
         autopilot.installation.onWarning?.(
           prose`could not update the recovery bundle at ${target.destination.name}: ${bundleWarning(refreshed.error)}`,
         )
+      }
     }
 
     await probeTargets(autopilot, targets)
@@ -211,11 +212,12 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   ): Promise<Result<CopyResult, Failure>> {
     const {autopilot} = this
     const {destination, name, service} = target
-    if (destination.isSynced)
+    if (destination.isSynced) {
       return fail(
         'not-supported',
         `${destination.name} gets its copies from a sync job on its backup server, not from the autopilot`,
       )
+    }
     const last = autopilot.state.lastStep(name, 'copy', run)
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
 
@@ -311,8 +313,9 @@ function ensureCopy(
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
     // This backup may already have a copy that is recorded as intact. Run the daily verification before relying on that
     // record, so that a damaged copy is replaced right away.
-    if (ofBackup().some((replica) => assess(replica).condition === 'ok'))
+    if (ofBackup().some((replica) => assess(replica).condition === 'ok')) {
       yield* scrubTarget(autopilot, target, destination)
+    }
     const present = ofBackup()
     const existing = present.find((replica) => isUsable(assess(replica))) ?? present[0]
     if (existing !== undefined) {

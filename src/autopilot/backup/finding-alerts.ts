@@ -85,11 +85,14 @@ export function findingAlert(
   const ids = more.length === 0 ? `finding ${id}` : `finding ${id} and ${more.length} more`
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
   const held = code === 'backup-bypassed' ? 'That backup' : 'The last backup from before this change'
-  if (holds.length > 0) lines.push(`${held} is protected from deletion (${ids}).`)
-  else if (hasCommand && canAcknowledge(finding))
+  if (holds.length > 0) {
+    lines.push(`${held} is protected from deletion (${ids}).`)
+  } else if (hasCommand && canAcknowledge(finding)) {
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
-  if (canAcknowledge(finding) && finding.ignore !== undefined)
+  }
+  if (canAcknowledge(finding) && finding.ignore !== undefined) {
     lines.push(nextStep('If this happens regularly', homelab`autopilot ignore ${id}`))
+  }
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand

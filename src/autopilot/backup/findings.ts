@@ -60,14 +60,16 @@ export function applyFindings(
       const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
       const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))
-      if ((isAwaited || isJob) && isGone && !isIntended(autopilot, finding) && isFixed(finding))
+      if ((isAwaited || isJob) && isGone && !isIntended(autopilot, finding) && isFixed(finding)) {
         outbox.queue({
           event: 'service_recovered',
           name: nameOf(finding),
           body: 'the problem is resolved',
           ...subjectOf(finding),
         })
-      else outbox.dismiss(subjectOf(finding))
+      } else {
+        outbox.dismiss(subjectOf(finding))
+      }
     }
   })
 }
@@ -187,8 +189,9 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void 
     for (const replica of catalog.replicas(target)) {
       const {condition} = assess(replica)
       if (condition === 'missing' && finding.code === 'history-deleted') catalog.forget(target, replica.receipt.id)
-      if (condition === 'damaged' && finding.code === 'replica-damaged')
+      if (condition === 'damaged' && finding.code === 'replica-damaged') {
         catalog.save(target, {...replica, isAcknowledged: true})
+      }
     }
 
     reviewTarget(autopilot, target)
@@ -200,8 +203,9 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void 
  * @param now the time of the previous backup, so that a single run with a wrong clock releases no held backup
  */
 export function expireNotices(autopilot: Autopilot, service: string, now: number): void {
-  for (const finding of autopilot.catalog.openFindings(service))
+  for (const finding of autopilot.catalog.openFindings(service)) {
     if ((noticeExpiry(finding) ?? Infinity) <= now) acknowledge(autopilot, finding)
+  }
 }
 
 function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDraft[] {

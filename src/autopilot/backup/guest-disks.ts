@@ -57,8 +57,9 @@ export async function reviewGuestDisks(
   const ignore = (await installation.auditIgnore?.()) ?? []
 
   return state.transaction(() => {
-    for (const {fileSystems, guest} of readings)
+    for (const {fileSystems, guest} of readings) {
       if (guest.type === 'qemu') ANSWERS.set(state, String(guest.vmid), {askedAt: timing.now(), fileSystems})
+    }
 
     const drafts = readings.flatMap((reading) => draftsOf(autopilot, reading, guests, ignore))
     for (const finding of catalog.findings(ALL_SERVICES)) {

@@ -98,8 +98,9 @@ export function inspectBackup(
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
     // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
     // can miss ransomware.
-    if (diff?.isErr() === true)
+    if (diff?.isErr() === true) {
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
+    }
     const findings = catalog.findings(service.name).filter(({code}) => CONTENT_FINDINGS.includes(code))
     const history = catalog.history(service.name)
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))

@@ -157,8 +157,9 @@ export function searchBackups(
     }
 
     // If no backup was found, widen the search. Include former guests with the same service name.
-    if (best() === undefined && from === undefined && choice.id === undefined)
+    if (best() === undefined && from === undefined && choice.id === undefined) {
       found.push(...(await listBackups(autopilot, primary, {isNamed, withOthers: true}).unwrapOr([])))
+    }
     const newest = best()
     const messages = [...failures.values()].map(({message}) => message)
     const unsearched = elsewhere.unsearched.filter((message) => !messages.includes(message))

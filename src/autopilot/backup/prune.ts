@@ -89,8 +89,9 @@ export async function reclaimSpace(
     if (
       target.destination.name !== full.destination.name ||
       target.destination.isPrimary !== full.destination.isPrimary
-    )
+    ) {
       continue
+    }
     if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
     const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
     if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
@@ -99,8 +100,9 @@ export async function reclaimSpace(
   }
 
   let count = 0
-  for (const group of destination.isPooled && due.length > 0 ? [due] : due.map((entry) => [entry]))
+  for (const group of destination.isPooled && due.length > 0 ? [due] : due.map((entry) => [entry])) {
     for (const {deleted} of (await maintain(autopilot, group)).values()) count += deleted.length
+  }
   return count
 }
 
@@ -156,8 +158,9 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultA
     if (state.outage !== undefined) return fail('refused', 'the state database is unavailable')
     const receipts = [...expired.values()].flat()
     const label = {name: updated[0]?.target.name ?? '', action: 'pruning'}
-    if (destination !== undefined && receipts.length > 0)
+    if (destination !== undefined && receipts.length > 0) {
       yield* autopilot.part(Transfers).track(label, () => destination.delete(receipts))
+    }
     const deleted = new Map<string, string[]>()
     for (const [target, ofTarget] of expired) {
       const ids = ofTarget.map(({id}) => id)
@@ -195,9 +198,11 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   const pruned = await prune(autopilot, verified)
   // If the prune failed, it may have found damage in the repository. List the backups again to record which are
   // affected.
-  if (pruned.isErr())
-    for (const {target} of verified)
+  if (pruned.isErr()) {
+    for (const {target} of verified) {
       ignoreFailure(await scanTarget(autopilot, target, {isNamed: true}), 'the scan records its own failure')
+    }
+  }
   const results = targets.map((target) => {
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
     return [target.name, report(autopilot, target, result)] as const

@@ -150,8 +150,9 @@ export function ensureBundle(
 ): ResultAsync<StoredBundle, Failure> {
   const {installation, settings, state, timing} = autopilot
   const {bundle} = installation
-  if (bundle === undefined)
+  if (bundle === undefined) {
     return failAsync('not-supported', 'this autopilot installation cannot create recovery bundles (config backups)')
+  }
   return safeTry(async function* () {
     const content = yield* await bundle(autopilot, target.destination)
     const {digest, gaps, payload} = content
@@ -187,8 +188,9 @@ export function ensureBundle(
   })
     .andTee(() => BUNDLE_CHECK.set(state, target.name, timing.now()))
     .orTee((failed) => {
-      if (!isUnreachableFailure(failed) && !autopilot.signal.aborted)
+      if (!isUnreachableFailure(failed) && !autopilot.signal.aborted) {
         BUNDLE_CHECK.set(state, target.name, isLostGuests(failed) ? 'kept' : 'failed')
+      }
     })
 }
 
@@ -262,8 +264,9 @@ export function exportNotes(autopilot: Autopilot): Prose[] {
   const {ageSeconds = 0, isOverdue, newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
   const notes = catalog.openFindings(service.name).map(({message, advice}) => prose`${message}. ${advice}`)
   const isKept = BUNDLE_CHECK.get(autopilot.state, primaryTarget(settings, service).name) === 'kept'
-  if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS)
+  if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS) {
     notes.push(prose`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
+  }
 
   const gaps = exportGaps(newest)
   for (const cause of new Set(gaps.map(({leftOut}) => leftOut))) {
@@ -287,8 +290,14 @@ function review(autopilot: Autopilot, target: BackupTarget, failed: Failure | un
   // suggest a retry, which would replace the last export that includes those guests.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
-  if (!isOverdue || !autopilot.settings.monitoring.cluster || isUnreachableFailure(failed) || autopilot.signal.aborted)
+  if (
+    !isOverdue ||
+    !autopilot.settings.monitoring.cluster ||
+    isUnreachableFailure(failed) ||
+    autopilot.signal.aborted
+  ) {
     return
+  }
   const message = `cannot export the cluster config: ${failed.message}`
   const nextStep = retryStep(target.service)
   const draft: FindingDraft = {code: 'export-failed', subject: '', severity: 'warning', message, advice: nextStep}

@@ -12,8 +12,9 @@ import {reportFindings} from './findings.js'
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot
   const missing = await autopilot.installation.missingGrants?.(autopilot)
-  if (missing !== undefined && !signal.aborted)
+  if (missing !== undefined && !signal.aborted) {
     reportFindings(autopilot, {service: ALL_SERVICES, codes: ['access-missing']}, missing)
+  }
 
   const demands = settings.services.flatMap((service) => {
     const receipts = service.backup

@@ -179,8 +179,9 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
           onProgress: record,
           onTask: (task) => state.setTask(run, service.name, task),
         })
-        if (order.inPlace)
+        if (order.inPlace) {
           state.closeRestores(service.name, run, ({result}) => result?.inPlace === true && covers(order, result))
+        }
         return ok(done)
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}

@@ -361,8 +361,9 @@ function recoverRecords(
   // metadata may still have to be imported from a copy.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
-  if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
+  if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined) {
     recoverHolds(autopilot, target, latest)
+  }
 
   const newest = newestOf(adopted)
   if (newest === undefined || summarized.some(({run}) => run === newest.run)) return

@@ -76,8 +76,9 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     }
 
     // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
-    if (sent.isErr() && sent.error.kind === 'check-failed')
+    if (sent.isErr() && sent.error.kind === 'check-failed') {
       ignoreFailure(await scanTarget(autopilot, target, NAMED), 'the scan records its own failure')
+    }
     return sent
   })
 }
@@ -130,8 +131,9 @@ function withHeldBackups({catalog, settings}: Autopilot, {destination}: BackupTa
   const notices = findings.filter((finding) => canAcknowledge(finding)).map(({id}) => id)
   const steps: Prose[] = [`Open findings hold the backups ${[...backups].join(', ')}`]
   if (notices.length < findings.length) steps.push('A problem holds its backup until it is fixed or ignored')
-  if (notices.length > 0)
+  if (notices.length > 0) {
     steps.push(prose`If you no longer need their data, release them: ${homelab`autopilot ack ${notices}`}`)
+  }
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {...failed, hint: sentences(...steps), details: {...failed.details, notices}}
 }

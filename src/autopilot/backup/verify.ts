@@ -69,8 +69,9 @@ export async function refreshTargets(
   }
 
   const unconfirmed = targetsOnSameDevice(autopilot).filter(({name}) => !targets.some((target) => target.name === name))
-  for (const target of unconfirmed)
+  for (const target of unconfirmed) {
     ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
+  }
   await probeTargets(autopilot, targets, budgetBytes < Infinity)
   if (!signal.aborted) reviewAll(autopilot)
 }

@@ -122,8 +122,9 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       async plan({name}, {for: wanted = ''}) {
         const {state, timing} = installed
         const choice = MUTES.find(([hours]) => hours === wanted)
-        if (choice === undefined)
+        if (choice === undefined) {
           return fail('usage', `cannot mute ${name} for "${wanted}"`, {hint: 'Choose a duration from the list'})
+        }
         const [value, forHowLong] = choice
         const flags = muteFlags(value)
         return ok({
@@ -157,8 +158,9 @@ function acknowledgeAction(autopilot: Autopilot): Action {
     async plan(service, {finding: wanted}) {
       const findings = candidates(service)
       const finding = findings.find(({id}) => wanted === undefined || id === wanted)
-      if (finding === undefined)
+      if (finding === undefined) {
         return fail('not-found', `${service.name} has no open finding "${wanted}" that can be acknowledged`)
+      }
       const {holds = [], id, message} = finding
       const options = findings.map((option) => [option.id, `${option.id} (${option.severity})`] as const)
       const released = `\nwould release ${counted(holds.length, 'held backup')}, which the retention policy may then delete`
@@ -184,8 +186,9 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
     plan: async (service, {finding: wanted, path}) =>
       safeTry(async function* () {
         const finding = candidates(service).find(({id}) => wanted === undefined || id === wanted)
-        if (finding === undefined)
+        if (finding === undefined) {
           return fail('not-found', `${service.name} has no open finding "${wanted}" that can be ignored`)
+        }
         const {id} = finding
         const plan = yield* planIgnore(autopilot, id, path)
         const {choices, effect, line, subject} = plan

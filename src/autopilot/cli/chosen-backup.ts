@@ -102,8 +102,9 @@ export async function backupToRestore(
   for (const gap of gaps) await command.warning(gap)
   const {choice, folder} = 'offers' in verdict ? await settle(context, verdict) : {choice: verdict}
   const {backup, problem, warnings} = choice
-  for (const warning of warnings)
+  for (const warning of warnings) {
     await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
+  }
   if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
   return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
 }
@@ -281,11 +282,12 @@ export function performRestore(
 export async function undoRestore(context: RestoreCommand): Promise<object> {
   const {autopilot, command, flags, service} = context
   const source = autopilot.drivers.source(service)
-  if (source.lastRestore === undefined)
+  if (source.lastRestore === undefined) {
     return command.fail(
       'not-supported',
       `cannot undo a restore of ${service.name}: restores of guests and plugin services cannot be undone`,
     )
+  }
   const {backup, id, part} = await command.unwrap(source.lastRestore())
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
   const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
@@ -312,17 +314,21 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
 /** Ends the command with a usage error if the restore flags do not fit the kind of service. */
 export function checkRestoreFlags({autopilot, command, flags, service}: RestoreCommand): void {
   const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
-  if (service.isRemoved && flags.to === undefined)
+  if (service.isRemoved && flags.to === undefined) {
     command.fail('usage', `${service.name} was removed, so its files can only be restored to another folder`, {
       hint: 'Use --to DIR',
     })
-  if (flags.as !== undefined && !asNewGuest)
+  }
+  if (flags.as !== undefined && !asNewGuest) {
     command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
+  }
   const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
-  if (!isPossible)
+  if (!isPossible) {
     command.fail('usage', `--to and --path are for files, but ${service.name} is a VM or container`, {
       hint: 'Use --as NAME',
     })
-  if (flags.path !== undefined && flags.to === undefined)
+  }
+  if (flags.path !== undefined && flags.to === undefined) {
     command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
+  }
 }

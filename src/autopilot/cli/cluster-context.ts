@@ -23,12 +23,13 @@ export async function clusterContext(
   {context, file, login}: Pick<AutopilotSettings, 'context' | 'file' | 'login'>,
   typed: string | undefined,
 ): Promise<Result<ContextSettings, Failure>> {
-  if (login === undefined || typed !== undefined)
+  if (login === undefined || typed !== undefined) {
     return loadContext(
       typed === undefined && context !== undefined ? withoutEndpointOverrides(environment) : environment,
       typed ?? context,
       () => {},
     )
+  }
   const {endpoints, password, username} = login
   const configuration = await loadConfiguration(environment)
   if (configuration.isErr()) return err(configuration.error)
@@ -123,8 +124,9 @@ export async function clusterMismatch(
   if (isOther(current.value)) {
     // The CLI is connected to the simulator, but the config file names a real cluster. The user is probably just
     // experimenting, so do not report the mismatch.
-    if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
+    if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls})) {
       return undefined
+    }
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context
     return {configured, other: isNamed ? `context "${name}"` : `the cluster at ${endpoints[0]}`}
   }

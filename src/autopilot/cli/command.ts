@@ -281,8 +281,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (!this.needsGuests) return this.unwrap(this.load({guests: autopilot.state.guests(), onUnapproved() {}}))
     this.#connected = await this.#connect(settings)
     const guests = await autopilot.part(AllGuests).refresh(this.#connected, this.needsGuests === 'quick')
-    if (guests.isErr() && this.needsGuests === 'later')
+    if (guests.isErr() && this.needsGuests === 'later') {
       this.note(`cannot list the cluster's guests yet: ${guests.error.message}`)
+    }
     const isEnough = guests.isOk() || this.needsGuests === 'later'
     const known = isEnough ? guests.unwrapOr([]) : this.unwrap(guests)
     return this.unwrap(this.load({guests: known, onUnapproved() {}}))
@@ -337,14 +338,16 @@ export abstract class AutopilotCommand extends BaseCommand {
       Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
     )
     this.onClose(() => database.close())
-    if (database.damaged !== undefined)
+    if (database.damaged !== undefined) {
       await this.warning(
         `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
       )
-    if (database.outdated !== undefined)
+    }
+    if (database.outdated !== undefined) {
       this.note(
         `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
       )
+    }
     this.#isRebuilding ||= database.damaged !== undefined || database.outdated !== undefined
     this.#databases.set(file, database)
     return database
@@ -505,10 +508,11 @@ export abstract class AutopilotCommand extends BaseCommand {
     const copied = services.filter(({backup, isGone}) => backup || (isRead && isGone))
     const targets = copyTargets({copies}, copied)
     const uncopied = services.find((service) => !targets.some((target) => target.service === service))
-    if (uncopied !== undefined && (names.length > 0 || (destination !== undefined && targets.length === 0)))
+    if (uncopied !== undefined && (names.length > 0 || (destination !== undefined && targets.length === 0))) {
       this.fail('not-found', `${uncopied.name} is not copied to ${destination ?? 'any destination'}`, {
         hint: prose`To add a destination for copies: ${homelab`autopilot add copy`}`,
       })
+    }
     return targets
   }
 
@@ -557,8 +561,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     const outbox = autopilot.part(Outbox)
     if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
     const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
-    for (const {channel, reason} of await outbox.deliver())
+    for (const {channel, reason} of await outbox.deliver()) {
       await this.warning(`cannot send alerts to ${channel}: ${reason}${queueNote}`)
+    }
   }
 
   /** Executes a run with a progress display, and prints the result for each service. */

@@ -33,11 +33,12 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
     restoreLine(service.name, order.from.id, {from: flags.from, path: flags.path, ...place}, command.runtime.cwd)
   const withHint = (text: Prose, files: MissingFiles): Prose => {
     const lines = [withDate(text, order.from)]
-    if (files.differing > 0)
+    if (files.differing > 0) {
       lines.push(
         prose`to get the backed-up versions in a new folder: ${commandWith({to: 'DIR'})}`,
         prose`to go back to this backup, and move newer files aside: ${commandWith({'in-place': true})}`,
       )
+    }
     if (isEmpty(files) && !isExplicit) lines.push('to look for files that were deleted earlier, add --before 2d')
     return joinProse(lines, '\n')
   }

@@ -83,8 +83,9 @@ export abstract class RecoveryCommand extends AutopilotCommand {
 
     const names = missing.map(({storage}) => storage).join(', ')
     await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
-    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
+    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping))) {
       await this.warning(prose`cannot add ${subject}: ${message}`)
+    }
     const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
     return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
   }

@@ -200,11 +200,13 @@ function targetOf(
 }
 
 function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {
-  if (paths.length === 0)
+  if (paths.length === 0) {
     return fail('usage', 'no file is selected', {hint: 'Go back, and select the files to restore'})
+  }
   const invalid = paths.find((file) => !isPlainPath(file))
-  if (invalid !== undefined)
+  if (invalid !== undefined) {
     return fail('usage', `"${invalid}" is not a path in a backup`, {hint: 'Select the files in the file browser'})
+  }
   return ok({
     target: {inPlace: false, missing: paths},
     commands: paths.map((file) => (file === '/' ? [] : ['--path', file])),

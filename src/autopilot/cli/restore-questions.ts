@@ -182,8 +182,9 @@ async function searchCandidates(
   for (const message of failures) await command.warning(`cannot search for missing files: ${message}`)
   const searched = compact(candidates.map(({missing}) => missing))
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
-  if (searched.length > 0 && searched.every(({folders}) => folders.length === 0))
+  if (searched.length > 0 && searched.every(({folders}) => folders.length === 0)) {
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
+  }
   return candidates
 }
 
@@ -198,9 +199,11 @@ function missingChoices(candidates: readonly Candidate[]): Choice[] {
   const choices = new Map<string, Choice>()
   const details = 'puts back missing files, and changes nothing that exists'
   const folders = problemsLast(candidates).flatMap(({missing}) => missing?.folders ?? [])
-  for (const {files, path} of folders.toSorted((a, b) => Number(a.files === 0) - Number(b.files === 0)))
-    if (!choices.has(path))
+  for (const {files, path} of folders.toSorted((a, b) => Number(a.files === 0) - Number(b.files === 0))) {
+    if (!choices.has(path)) {
       choices.set(path, {value: path, text: `${path}  ${counted(files, 'missing file')}`, details})
+    }
+  }
   return choices.size > 1
     ? [...choices.values(), {value: '/', text: 'All missing files', details}]
     : [...choices.values()]

@@ -62,8 +62,9 @@ function backendOf({backend, repository}: RawBackup): BackupSettings['backend'] 
 }
 
 function retentionOf({retention, retention_days: days}: RawBackup): Retention {
-  if (retention !== undefined)
+  if (retention !== undefined) {
     return defined(Object.fromEntries(KEEP_RULES.map((rule) => [rule, retention[`keep_${rule}`]])))
+  }
   return days === undefined ? DEFAULT_RETENTION : {last: MIN_KEPT, daily: days}
 }
 

@@ -20,8 +20,9 @@ export function exportService(settings: AutopilotSettings, stateFolder: string):
  * exist on this machine.
  */
 function mayBeOnNodes({backup, guests, services}: AutopilotSettings): boolean {
-  if ((backup.repository ?? backup.storage ?? backup.fallbackStorage ?? backup.server ?? backup.path) !== undefined)
+  if ((backup.repository ?? backup.storage ?? backup.fallbackStorage ?? backup.server ?? backup.path) !== undefined) {
     return false
+  }
   const stored = services.filter((service) => service.backup)
   const hasGuests = guests !== undefined || stored.some((service) => service.storage === undefined)
   return hasGuests && stored.every((service) => isInCluster(service))

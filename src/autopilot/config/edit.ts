@@ -68,11 +68,12 @@ function servicesIn(text: string, section = 'services'): Services {
   const keyEnd = isScalar(key) ? key.range?.[1] : undefined
   const range = isSeq(seq) ? seq.range : undefined
   // Remove the brackets of an empty YAML list (`[]`), but keep any comments between them.
-  if (isSeq(seq) && seq.items.length === 0 && range)
+  if (isSeq(seq) && seq.items.length === 0 && range) {
     return servicesIn(
       `${text.slice(0, range[0])}${text.slice(range[0] + 1, range[1] - 1)}${text.slice(range[1])}`,
       section,
     )
+  }
   const tokens = isSeq(seq) && seq.srcToken?.type === 'block-seq' ? seq.srcToken.items : []
   const items = (isSeq(seq) ? seq.items : []).flatMap((item, index): Item[] => {
     const dash = tokens[index]?.start.find(({type}) => type === 'seq-item-ind')

@@ -53,13 +53,15 @@ export function prepareEdit(
     }))
     const save = () =>
       changeConfig(main, environment, () => {
-        if (edits.some(({before, file}) => existingText(file) !== before))
+        if (edits.some(({before, file}) => existingText(file) !== before)) {
           return fail('conflict', `${main} was changed in the meantime, so nothing was saved`, {
             hint: 'Run the command again',
           })
-        for (const {after, file} of changed)
+        }
+        for (const {after, file} of changed) {
           if (emptied.includes(file)) fs.rmSync(file)
           else overwriteConfig(file, after, environment)
+        }
         return ok()
       })
     return ok({files: changed.map(({file}) => file), texts: edits.map(({after}) => after), save})

@@ -30,10 +30,11 @@ export async function planAuditIgnore(
   finding: StoredFinding,
   {file, name, project}: Pick<ContextSettings, 'file' | 'name' | 'project'>,
 ): Promise<Result<AuditIgnorePlan, Failure>> {
-  if (!isIgnorableAudit(finding))
+  if (!isIgnorableAudit(finding)) {
     return fail('refused', `finding ${finding.id} cannot be ignored, because no backups are made: ${finding.message}`, {
       hint: sentences(...adviceFor(finding)),
     })
+  }
 
   const faults = finding.audit?.faults ?? []
   const entries = faults.map((fault) => ignoreRuleText(ruleFor(fault, fault.vmid?.toString())))
@@ -44,16 +45,18 @@ export async function planAuditIgnore(
 
   const byHand = `Add ${inline(entries)} to audit.ignore of your context`
   // The next deployment would overwrite a change to the container's copy.
-  if (await isDeployed(autopilot))
+  if (await isDeployed(autopilot)) {
     return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
       hint: prose`${byHand}. Then run: ${homelab`autopilot deploy`}`,
     })
+  }
   // A change would end the approval of a project file.
   if (project) return fail('refused', `the context ${name} comes from the project file ${file}`, {hint: byHand})
-  if (file === undefined)
+  if (file === undefined) {
     return fail('refused', 'the connection comes from environment variables, so it has no config file', {
       hint: prose`To save it as a context: ${homelab`auth login`}`,
     })
+  }
   return ok({finding, context: {file, name}, entries})
 }
 

@@ -54,10 +54,11 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
 
   const {ignore} = finding
   const service = settings.services.find(({name}) => name === finding.service)
-  if (ignore === undefined || service === undefined)
+  if (ignore === undefined || service === undefined) {
     return fail('refused', `finding ${id} cannot be ignored, because no setting applies to it: ${finding.message}`, {
       hint: sentences(...adviceFor(finding)),
     })
+  }
 
   const {setting} = ignore
   const usual = ignore.parent ?? ignore.subject
@@ -66,10 +67,11 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   const parents = setting === 'volatile' ? parentsOf(ignore.subject).filter((folder) => !isAboveSources(folder)) : []
   const choices = [...new Set([ignore.subject, ...parents, usual])]
   const subject = chosen?.replace(/(.)\/+$/, '$1') ?? usual
-  if (!choices.includes(subject))
+  if (!choices.includes(subject)) {
     return fail('usage', `--path: "${subject}" is neither the subject of finding ${id} nor one of its parents`, {
       hint: `Choose one of: ${choices.join(', ')}`,
     })
+  }
 
   const isVolatile = setting === 'volatile'
   const entry = isVolatile ? literalPattern(subject) : subject
@@ -100,8 +102,9 @@ export function previewClosing({covered}: IgnorePlan): string[] {
 }
 
 function effectOf(finding: StoredFinding, setting: IgnoreRule['setting'], subject: string): string {
-  if (setting === 'volatile')
+  if (setting === 'volatile') {
     return `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
+  }
   return finding.code === 'component-empty'
     ? `The present contents of ${inline(pathOfSubject(subject))} will be accepted. If it is emptied or replaced again, that will be reported.`
     : `The absence of ${inline(subject)} from the backups of ${finding.service} will no longer be reported.`
@@ -120,10 +123,11 @@ export function previewIgnore(
   const {file, timeZone} = settings
   return safeTry(async function* () {
     // The next deployment would overwrite a change to the container's copy.
-    if (!plan.isListed && (await isDeployed(autopilot)))
+    if (!plan.isListed && (await isDeployed(autopilot))) {
       return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
         hint: prose`Add ${plan.line} to the service ${plan.service.name} with ${homelab`autopilot edit`}. Then run: ${homelab`autopilot deploy`}`,
       })
+    }
     yield* checkEditable(file, environment)
     const edited = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
     const guests = settings.guests === undefined ? [] : state.guests()

@@ -209,12 +209,14 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
 function copyProblems({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((destination) => {
     const {repository, root, server, storage} = destination.backup
-    if ((repository ?? root ?? server ?? storage) === undefined)
+    if ((repository ?? root ?? server ?? storage) === undefined) {
       return [`the destination ${destination.name} has no root, repository or storage`]
+    }
     return (destination.services ?? []).flatMap((name) => {
       const service = services.find((other) => other.name === name)
-      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
+      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name)) {
         return [`the destination ${destination.name} lists ${name}, which is not a service in the config file`]
+      }
       const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
       return isPossible
         ? []

@@ -57,8 +57,9 @@ function findPlugin(name: string, {approved, file, uid}: Project): Result<string
  * target are checked.
  */
 function pluginFileProblems(file: string, uid: number | undefined): ConfigProblem[] {
-  if (!fs.existsSync(file))
+  if (!fs.existsSync(file)) {
     return [{file, message: 'does not exist', remedy: 'create the plugin file, or correct the plugin name'}]
+  }
   const problems = [...guardFolder(path.dirname(file), uid), ...guardFile(file, uid)]
   if (problems.length > 0) return problems.slice(0, 1)
   // Windows has neither user IDs nor an executable bit.

@@ -45,8 +45,9 @@ export function changeConfig<T>(
  * Passes on any failure of `decodeText`.
  */
 export function checkEditable(file: string, environment: AppEnvironment): Result<string, Failure> {
-  if (!isFile(file))
+  if (!isFile(file)) {
     return fail('not-found', `${file} does not exist`, {hint: prose`To create it: ${homelab`autopilot init`}`})
+  }
   try {
     if (approvedProject(file, environment)?.isCurrent === false) return err(changedSinceApproval(file))
     fs.accessSync(path.dirname(fs.realpathSync(file)), fs.constants.W_OK)
@@ -109,10 +110,11 @@ export function replaceConfig(
   environment: AppEnvironment,
 ): ResultAsync<string | undefined, Failure> {
   return changeConfig(file, environment, () => {
-    if (existingText(file) !== expected)
+    if (existingText(file) !== expected) {
       return fail('conflict', `${file} was changed in the meantime, so nothing was saved`, {
         hint: 'Run the command again',
       })
+    }
     if (expected === undefined) replaceFile(file, text, environment.unique())
     if (expected === undefined || expected === text) return ok(undefined)
     const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')

@@ -694,8 +694,9 @@ export type RawUpdate = z.infer<typeof update>
 export function keysAt(schema: $ZodType, path: readonly PropertyKey[]): readonly string[] {
   const {def} = schema._zod as unknown as {def: Readonly<Record<string, unknown>> & {type: string}}
   const inner = (def['innerType'] ?? def['element'] ?? def['valueType']) as $ZodType | undefined
-  if (def.type === 'union')
+  if (def.type === 'union') {
     return [...new Set((def['options'] as $ZodType[]).flatMap((option) => keysAt(option, path)))]
+  }
   if (/^(?:nullable|optional)$/.test(def.type) && inner !== undefined) return keysAt(inner, path)
   const [key, ...rest] = path
   if (def.type === 'object') {

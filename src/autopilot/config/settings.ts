@@ -464,8 +464,9 @@ function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
 function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContext): UpdateSettings {
   const {check, command = [], host, restart = false, snapshot = true, strategy, undo} = raw
   const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)}), ...minAgesOf(raw)}
-  if (strategy === 'compose' || strategy === 'unraid')
+  if (strategy === 'compose' || strategy === 'unraid') {
     return {...common, strategy, ...(raw.backup === false && {backup: false})}
+  }
   if (strategy === 'helper-script') return {...common, strategy, ...defined({check: optionalWords(check)})}
   if (strategy === 'plugin') return {...common, strategy, plugin: pluginOf(raw, reading, own)}
   return strategy === 'script'

@@ -98,12 +98,13 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
       remedy,
     })),
   ]
-  if ('stored_as' in service && !RENAMEABLE_TYPES.includes(kind.type))
+  if ('stored_as' in service && !RENAMEABLE_TYPES.includes(kind.type)) {
     violations.push({
       path: [...at, 'stored_as'],
       message: `this setting does not apply to ${String(type)} services`,
       remedy: 'remove it',
     })
+  }
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}
   const needsPlugin = 'plugin' in kind.settings
   if (needsPlugin && !('plugin' in service)) violations.push({path: [...at, 'plugin'], ...noPlugin})
@@ -115,8 +116,9 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
     })),
   ]
   for (const {location, user} of users) {
-    if ([user['type'], user['strategy']].includes('plugin') && !('plugin' in user) && !('plugin' in service))
+    if ([user['type'], user['strategy']].includes('plugin') && !('plugin' in user) && !('plugin' in service)) {
       violations.push({path: [...at, ...location, 'plugin'], ...noPlugin})
+    }
   }
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
@@ -131,16 +133,18 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
     })
   }
 
-  for (const [index, database] of listOf(service['databases']).entries())
+  for (const [index, database] of listOf(service['databases']).entries()) {
     violations.push(...checkDatabase(fieldsOf(database), [...at, 'databases', index]))
+  }
 
   const update = fieldsOf(service['update'])
-  if (update['strategy'] === 'script' && !('command' in update))
+  if (update['strategy'] === 'script' && !('command' in update)) {
     violations.push({
       path: [...at, 'update', 'command'],
       message: 'is missing',
       remedy: 'add the command that installs the update',
     })
+  }
   if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
     const remedy = 'use type: lxc, or strategy: script'
     violations.push({
@@ -190,12 +194,13 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[
       message: hasDump ? serverConflict : `this setting does not apply to ${String(engine)} databases`,
       remedy: 'remove it',
     }))
-  if (!isRemote && !('path' in database))
+  if (!isRemote && !('path' in database)) {
     violations.push({
       path: [...at, 'path'],
       message: 'is missing',
       remedy: `add the path of the database files${hasDump ? ', or set "server"' : ''}`,
     })
+  }
   return violations
 }
 

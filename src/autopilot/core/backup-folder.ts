@@ -77,11 +77,12 @@ export async function isFolderResponsive(folder: string, timeoutMs = TIMEOUT_MS)
       probe.unref()
       resolve(false)
     }, timeoutMs)
-    for (const event of ['close', 'error'])
+    for (const event of ['close', 'error']) {
       probe.once(event, () => {
         clearTimeout(timer)
         resolve(true)
       })
+    }
   })
 }
 
@@ -113,8 +114,9 @@ export function lowSpaceProblem(root: string, newest: readonly string[]): string
     const {bavail, blocks, bsize} = fs.statfsSync(root)
     const free = bavail * bsize
     const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
-    if (free < needed * GROWTH)
+    if (free < needed * GROWTH) {
       return `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
+    }
     return free < blocks * bsize * MIN_FREE_SHARE ? `almost full: only ${formatSize(free)} are free` : undefined
   } catch {
     // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.

@@ -56,8 +56,9 @@ export function openMarkedFolder(
     const isFirstUse = firstDiskId(root, autopilot) === undefined
     let id = yield* readMarker(root)
     if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(wrongDiskFailure(root, destination))
-    if (id === undefined && ADOPTED_DISKS.get(autopilot, root) !== undefined)
+    if (id === undefined && ADOPTED_DISKS.get(autopilot, root) !== undefined) {
       return err(wrongDiskFailure(root, destination))
+    }
     if (id === undefined) yield* requireMounted(root, destination)
     if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
     if (id !== undefined && mayWrite) recordMarkerId(root, id, autopilot)
@@ -78,8 +79,9 @@ export function openMarkedFolder(
  */
 export function adoptFolder(root: string, autopilot: Autopilot): ResultAsync<void, Failure> {
   return safeTry(async function* () {
-    if (autopilot.installation.folderUse === 'read')
+    if (autopilot.installation.folderUse === 'read') {
       return fail('refused', `cannot set up ${root} as a backup folder: this command is read-only`)
+    }
     yield* await autopilot.part(FolderProbes).probe(root)
     yield* attempt(root, 'write to', () => removeInvalidMarker(root))
     const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))

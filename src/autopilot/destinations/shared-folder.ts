@@ -268,8 +268,9 @@ export class SharedFolder {
   #at<T>(name: string, use: (entry: string) => T): T {
     // Never use a closed folder, because its file descriptor might now refer to a different folder.
     if (this.#descriptor === undefined) throw new Error(`${this.path} is closed`)
-    if (name === '' || name === '..' || name.includes('/'))
+    if (name === '' || name === '..' || name.includes('/')) {
       throw new UnexpectedEntry(`${JSON.stringify(name)} is not a file name`)
+    }
     try {
       return use(`${this.#anchor}/${name}`)
     } catch (error) {

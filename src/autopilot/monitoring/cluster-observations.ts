@@ -50,8 +50,9 @@ export function clusterObservations(
   return cluster.match(
     ({nodes, quorate, skipped = [], stalled = [], storages, unavailable}): ClusterObservation[] => {
       const unavailableOn = new Map<string, string[]>()
-      for (const entry of unavailable)
+      for (const entry of unavailable) {
         unavailableOn.set(storageKey(entry), [...(unavailableOn.get(storageKey(entry)) ?? []), entry.node])
+      }
       const reported = new Set([...storages, ...unavailable].map(storageKey))
       const unknown = new Map(skipped.map((entry) => [storageKey(entry), entry.node]))
       return [

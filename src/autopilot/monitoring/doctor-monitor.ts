@@ -138,11 +138,15 @@ export class DoctorMonitor {
       // A certificate that was about to expire and now has expired is not resolved.
       const isReplaced =
         !current.has(id) && added.some((other) => `${id}:`.startsWith(`${other.check} ${other.subject}:`))
-      if (isReplaced || !CHECKS.some((known) => known === check)) outbox.dismiss({id, topic: 'finding'})
-      else if (current.has(id) || unchecked.has(check) || isHidden(check, found)) continue
-      else if (ABOUT_GUEST.has(check) && guests !== undefined && guestOf(id, guests) === undefined)
+      if (isReplaced || !CHECKS.some((known) => known === check)) {
         outbox.dismiss({id, topic: 'finding'})
-      else outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
+      } else if (current.has(id) || unchecked.has(check) || isHidden(check, found)) {
+        continue
+      } else if (ABOUT_GUEST.has(check) && guests !== undefined && guestOf(id, guests) === undefined) {
+        outbox.dismiss({id, topic: 'finding'})
+      } else {
+        outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
+      }
     }
   }
 }

@@ -16,8 +16,9 @@ export interface StoragePoint {
 export function daysUntilFull(points: readonly StoragePoint[], totalBytes: number): number | undefined {
   const days = new Map<number, number>()
   // Keep only the last usage sample of each day.
-  for (const {time, usedBytes} of [...points].sort((a, b) => a.time - b.time))
+  for (const {time, usedBytes} of [...points].sort((a, b) => a.time - b.time)) {
     days.set(Math.floor(time / DAY_SECONDS), usedBytes)
+  }
   const known = [...days]
   const rates = known
     .flatMap(([day, used], at) => known.slice(at + 1).map(([later, more]) => (more - used) / (later - day)))

@@ -138,8 +138,9 @@ export class Monitor {
     const outbox = this.autopilot.part(Outbox)
     for (const change of changes) {
       const result = fresh.find(({name}) => name === change.name)
-      if (result !== undefined && recorded.get(result.name)?.state !== result.state)
+      if (result !== undefined && recorded.get(result.name)?.state !== result.state) {
         outbox.queue(alertFor(change, result))
+      }
     }
 
     // Resolve the outage alert of anything that is healthy now, even if its health check never failed. A backup or
@@ -196,8 +197,9 @@ export class Monitor {
     const unchecked = services.filter(
       (service) => !isChecked(service) && hasDeclaredStop(this.autopilot.state, service.name),
     )
-    if (unchecked.length > 0)
+    if (unchecked.length > 0) {
       await this.stops.of(unchecked, ({name}) => reviewStop(this.autopilot, name), options.waitMs)
+    }
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
     // When a service starts failing, the cause may be a dependency that still looks healthy in the cache. So recheck
@@ -436,8 +438,9 @@ function alertFor({event, fix, isFull, name, since, text: body}: HealthChange, s
 /** Merges new health check results into the known results, and keeps the newer result for each name. */
 function newest(known: ReadonlyMap<string, Health>, results: Iterable<Health>): Map<string, Health> {
   const all = new Map(known)
-  for (const result of results)
+  for (const result of results) {
     if (!isOlder(result.checkedAt, all.get(result.name), result.checkedAt)) all.set(result.name, result)
+  }
   return all
 }
 
@@ -473,8 +476,9 @@ export function withDependencies(
 ): readonly ServiceChecks[] {
   const names = new Set(chosen.map(({name}) => name))
   // A `Set` iterator also visits names that are added during the loop, so this collects indirect dependencies too.
-  for (const name of names)
+  for (const name of names) {
     for (const needed of all.find((service) => service.name === name)?.dependsOn ?? []) names.add(needed)
+  }
   return all.filter(({name}) => names.has(name))
 }
 
@@ -515,8 +519,9 @@ function statusProblem(
 ): Pick<Observation, 'isExpected' | 'problem'> {
   const label = guestLabel(guest)
   if (guest.status === 'running') return {}
-  if (guest.status === 'unknown')
+  if (guest.status === 'unknown') {
     return {problem: `the state of ${label} is unknown, because node ${guest.node} does not report it`}
+  }
   if (stoppedForBackup.includes(guest.vmid)) return {problem: `${label} is stopped for its backup`, isExpected: true}
   return {problem: `${label} is ${guest.status}`}
 }

@@ -134,7 +134,7 @@ function changeOf(
     return [{event: 'service_recovered', name: current.name, since: current.since, text}]
   }
 
-  if (current.state === 'up' && last?.state === 'unknown')
+  if (current.state === 'up' && last?.state === 'unknown') {
     return [
       {
         event: 'service_recovered',
@@ -143,8 +143,10 @@ function changeOf(
         text: 'the health check can run again, and it passes',
       },
     ]
-  if (current.state === 'unknown')
+  }
+  if (current.state === 'unknown') {
     return [{event: 'check_failed', name: current.name, since: current.since, text: current.problem ?? ''}]
+  }
   if (current.state !== 'down') return []
   const affected = [...all.values()]
     .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
@@ -173,8 +175,9 @@ function next(
   if (problem === undefined) return {state: 'up', count: 0}
   // Do not count failed health checks during maintenance or while a dependency is down. This gives the service time to
   // start afterwards.
-  if (root.isExpected || rules.inMaintenance(observation) || rules.inMaintenance(root))
+  if (root.isExpected || rules.inMaintenance(observation) || rules.inMaintenance(root)) {
     return {state: 'maintenance', count: 0}
+  }
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
   const count = (last?.state === 'failing' ? last.count : 0) + 1

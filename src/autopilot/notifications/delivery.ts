@@ -72,11 +72,13 @@ export class Delivery {
       let sent = await send(notifications)
       // If the server rejects an alert's text, as spam filters do, send only the title. Otherwise, the alert would
       // block all later ones in the queue.
-      if (sent.isErr() && sent.error.kind === 'refused')
+      if (sent.isErr() && sent.error.kind === 'refused') {
         sent = await send(notifications.map((notification) => ({...notification, text: rejected, nextStep: rejected})))
+      }
       // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
-      if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
-      else if (sent.isErr()) {
+      if (sent.isErr() && sent.error.kind === 'partial') {
+        partial = sent.error
+      } else if (sent.isErr()) {
         // If the message may have arrived, keep its ID for the retry, so that the receiver can drop the duplicate. If
         // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
         const isNew = notifications.every(({message: earlier}) => earlier === undefined)

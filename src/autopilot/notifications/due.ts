@@ -123,8 +123,9 @@ export function dueMessage(
       : compose('ends', [newest.text], `The problem began at ${timeText(from)}: ${texts[0]?.split('\n')[0]}`)
   }
 
-  if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable')
+  if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable') {
     return compose('begins', texts, since())
+  }
 
   const known = new Set(problems.filter((turn) => turn.at <= sent.at).map((turn) => reasonOf(turn)))
   const isNew = (turn: SubjectChange): boolean =>

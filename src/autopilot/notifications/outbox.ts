@@ -170,9 +170,10 @@ export class Outbox {
 
   private settleAll(): void {
     const {messages} = this.autopilot.state
-    for (const subject of messages.unsettled())
+    for (const subject of messages.unsettled()) {
       if (this.isRemovedService(subject)) messages.putSubject({...subject, turns: []}, true)
       else this.settle(subject)
+    }
   }
 
   /**
@@ -257,8 +258,9 @@ export class Outbox {
       const due = isEarly ? undefined : wanted
       const isSame = waiting !== undefined && waiting.phase === due?.phase
       if (waiting !== undefined && !isSame && !(isDoubtful && due === undefined)) state.messages.withdraw(waiting)
-      if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
+      if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text) {
         state.messages.rewrite(waiting, due, seen)
+      }
       if (!isSame && due !== undefined) {
         id ??= randomUUID()
         state.messages.add({...due, id, service: name, createdAt: now}, channel.name, {subject: key, seen})

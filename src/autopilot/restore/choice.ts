@@ -95,8 +95,9 @@ export function chooseForRestore(
     if (!lacksPath && verdict.problem === undefined) return ok({verdict, found, gaps, isInDoubt})
 
     // A destination for copies may keep its backups for longer.
-    for (const target of copyTargets(autopilot.settings, [service]))
+    for (const target of copyTargets(autopilot.settings, [service])) {
       backups.push(...(await listBackups(autopilot, target).unwrapOr([])))
+    }
     return ok({verdict: await choose(), found, gaps, isInDoubt})
   })
 }
@@ -133,8 +134,9 @@ export async function chooseAmong(
   const selected = describe(backup, older, evidence, scope)
   const passedOver = skippedWarnings(skipped, backup)
   const offered = new Set<Backup | undefined>()
-  for (const doubt of selected.doubts)
+  for (const doubt of selected.doubts) {
     offered.add(await firstFitting(older.filter((other) => predates(other, doubt, evidence))))
+  }
   const offers = older.filter((other) => offered.has(other)).map((other) => describe(other, older, evidence, scope))
   if (offers.length > 0) return {selected, offers: offers.toReversed(), skipped: passedOver}
   const noOffer = `; no readable backup from before the loss ${find ? 'has the requested path' : 'was found'}`
@@ -158,10 +160,11 @@ function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, 
     const [hold] = finding.holds ?? []
     if (finding.severity !== 'notice' || hold === undefined || !isNewer(backup, hold)) continue
     const held = older.find((other) => !isNewer(other, hold))
-    if (held !== undefined && !doubts.some(({key}) => key === finding.id))
+    if (held !== undefined && !doubts.some(({key}) => key === finding.id)) {
       notices.push(
         `${findingText(finding)}. For the backup from before that, restore with --backup ${shellWord(held.id)}`,
       )
+    }
   }
 
   if (notices.length > 0) warnings.push(notices.join('\n'))
@@ -179,8 +182,9 @@ function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
   const byRun = new Map<string, Backup>()
   for (const backup of backups) {
     const isAsTrusted = backup.from === newest.from && backup.isUnauthenticated === newest.isUnauthenticated
-    if (isAsTrusted && backup.state !== 'damaged' && isNewer(newest, backup) && !byRun.has(backup.run))
+    if (isAsTrusted && backup.state !== 'damaged' && isNewer(newest, backup) && !byRun.has(backup.run)) {
       byRun.set(backup.run, backup)
+    }
   }
 
   return [...byRun.values()].sort((a, b) => b.time - a.time)

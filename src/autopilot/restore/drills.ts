@@ -105,8 +105,9 @@ export class Drills extends Runs<Target, 'drill', DrillOptions> {
     }
 
     const service = this.autopilot.settings.services.find((candidate) => candidate.name === name)
-    if (service === undefined)
+    if (service === undefined) {
       return fail('not-found', `service ${name} is no longer in ${this.autopilot.settings.file}`)
+    }
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
       ...tested,
       ...defined({finding: testLimitation(tested)}),

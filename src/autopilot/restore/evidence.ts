@@ -20,9 +20,11 @@ export function evidenceFor(
   const known = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
   const findings = [...autopilot.catalog.openFindings(service.name)]
   // The state database has findings only for backups made with this config file. Others have them in their receipt.
-  if (newest.from !== undefined)
-    for (const record of newest.findings ?? [])
+  if (newest.from !== undefined) {
+    for (const record of newest.findings ?? []) {
       if (!findings.some(({id}) => id === record.id)) findings.push(fromRecord(record))
+    }
+  }
   const history = [...found, ...known]
   return {
     history,

@@ -59,8 +59,9 @@ function phrases({component, kind, loss}: Problem): {before: string; after: stri
     return {before: `with ${name} from before the problem`, after: `with ${name} missing or incomplete`}
   }
 
-  if (loss === undefined || loss.files === 1)
+  if (loss === undefined || loss.files === 1) {
     return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
+  }
   const {files, how} = loss
   const after = how === 'lost' ? `without the ${files} lost files` : `with the ${files} files ${how}`
   return {before: `before the ${files} files were ${how}`, after}

@@ -87,8 +87,9 @@ function streamChanges(c: Context, changes: Changes): Response {
   return streamSSE(c, async (stream) => {
     const stopListening = changes.listen((batch) => {
       if (visitorOf(c)?.isValid() !== true) return stream.abort()
-      for (const {data, event} of batch)
+      for (const {data, event} of batch) {
         void stream.writeSSE({event, data: JSON.stringify(withWholeSeconds(jsonOutput(data)))})
+      }
     })
     // Proxies close idle connections, so the event stream sends an empty comment at regular intervals.
     const sendHeartbeat = (): void => void stream.write(': \n\n')

@@ -71,8 +71,9 @@ export async function storageSettingWarnings(autopilot: Autopilot, batch: object
   if (pve.isErr()) return []
   const reads = ClusterReads.of(pve.value, batch)
   const removed = new Set<string>()
-  for (const name of [backup.storage, backup.fallbackStorage, ...services.map(({storage}) => storage)])
+  for (const name of [backup.storage, backup.fallbackStorage, ...services.map(({storage}) => storage)]) {
     if (name !== undefined && (await reads.isRemoved(name))) removed.add(name)
+  }
   const {guests} = await reads.resources().unwrapOr({guests: []})
   const jobs = await reads.scheduledJobs().unwrapOr([])
   const drafts = storageSettingFindings(autopilot, {guests, jobs, isRemoved: (name) => removed.has(name)})

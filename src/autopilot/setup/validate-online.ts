@@ -62,9 +62,11 @@ export async function validateOnline(
   )
   for (const name of unscheduled) await command.warning(`${name}: ${UNSCHEDULED}`)
   const previews = allPreviews.filter(({target}) => !unscheduled.has(target))
-  for (const preview of previews)
-    for (const text of (preview.ok && preview.value.warnings) || [])
+  for (const preview of previews) {
+    for (const text of (preview.ok && preview.value.warnings) || []) {
       await command.warning(prose`${preview.target}: ${text}`)
+    }
+  }
   const readable = backedUp.filter((_, index) => allPreviews[index]?.ok)
   const scans = await fanOut(
     readable,
@@ -110,8 +112,9 @@ export async function validateOnline(
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))
   const fitting = await reportSpace(command, destinations)
 
-  if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE))
+  if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE)) {
     await command.warning(prose`the config file names a storage that the cluster lacks. ${ADD_STORAGE}`)
+  }
 
   const failedScans = scans.filter((scan) => !scan.ok)
   const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]

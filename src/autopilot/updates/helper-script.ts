@@ -44,11 +44,13 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   const refusal = REFUSALS[code]
   if (refusal !== undefined) return fail('task-failed', `${HELPER_COMMAND} exited with code ${code}: ${refusal}`)
   if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} failed with exit code ${code}${outputSuffix}`)
-  if (lines.every((line) => /^(?:curl|wget):/.test(line)))
+  if (lines.every((line) => /^(?:curl|wget):/.test(line))) {
     return fail('task-failed', `${HELPER_COMMAND} could not download its script${outputSuffix}`)
+  }
   const lastStatus = lines.findLast((line) => SUCCESS_MARK.test(line) || ERROR_MARK.test(line))
-  if (lastStatus !== undefined && ERROR_MARK.test(lastStatus))
+  if (lastStatus !== undefined && ERROR_MARK.test(lastStatus)) {
     return fail('task-failed', `${HELPER_COMMAND} reported an error${outputSuffix}`)
+  }
 
   const updates = []
   for (const line of lines) {

@@ -108,8 +108,9 @@ export class ProgramInstaller implements Installer {
       return (await this.execute(script)).andThen((text) => readPackages(update.strategy, text))
     }
 
-    if (update.check === undefined)
+    if (update.check === undefined) {
       return ok([{name: update.strategy === 'script' ? update.command.join(' ') : HELPER_COMMAND}])
+    }
     return (await this.execute(shellLine(update.check))).map((text) => trimmedLines(text).map((name) => ({name})))
   }
 

@@ -163,10 +163,12 @@ function unreadSources(output: string): AvailableUpdate[] {
   }
 
   // apt-get reports no error if no package source is enabled, so detect that case here.
-  if (/^Reading package lists\.\.\.\n== end 0$/m.test(output) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(output))
+  if (/^Reading package lists\.\.\.\n== end 0$/m.test(output) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(output)) {
     return [{name: 'package sources', state: 'out of reach', reason: 'no package source is enabled'}]
-  if (sources.size === 0 && output.includes('W: Some index files failed'))
+  }
+  if (sources.size === 0 && output.includes('W: Some index files failed')) {
     return [{name: 'some package sources', state: 'out of reach'}]
+  }
   return [...sources].map(([name, reason]) => ({name, state: 'out of reach', reason}))
 }
 

@@ -86,8 +86,9 @@ export abstract class CheckedChanges<
       const backup = backups.find(to.wayBack.run, service)
       if (backup === undefined || signal.aborted) return err(rollback.error)
       const hint = prose`To restore the backup from before the update: ${restoreCommand(service, backup)}`
-      if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true)
+      if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true) {
         return err({...rollback.error, hint: sentences(rollback.error.hint, hint)})
+      }
       const planned = await backups.planRestore(service, backup)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
       restore = {run: planned.value, backup: backup.id}

@@ -50,8 +50,9 @@ export class UpdateBackups {
     const backupRun = backups.plan([service])
     state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
     const made = onlyResult(await backups.resume(backupRun, {parallel: 1, parent, signal}))
-    if (made.isErr())
+    if (made.isErr()) {
       return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})
+    }
 
     const problems = catalog
       .openFindings(name)

@@ -100,7 +100,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }
 
     if (await reviewStop(this.autopilot, name)) return ok([{name, state: 'not checked', reason: 'it is stopped'}])
-    if (lacksUpdateCheck(update))
+    if (lacksUpdateCheck(update)) {
       return ok([
         {
           name: HELPER_COMMAND,
@@ -108,6 +108,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
           reason: 'the update script cannot list updates without installing them',
         },
       ])
+    }
 
     const updater = await this.autopilot.updaters.of(service)
     const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
@@ -268,8 +269,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (rollbackPoint === undefined) return cannotUndo(service, problem)
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
     const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
-    if (isLate && phase === 'rollBack' && progress.restore === undefined)
+    if (isLate && phase === 'rollBack' && progress.restore === undefined) {
       return tooLateToRollBack(name, problem, rollbackPoint)
+    }
     options.onPhase?.(`${name}: undo the update`)
     const confirmRestore = async (): Promise<boolean> => !isLate
     const rollback = await this.rollBackTo(
@@ -301,8 +303,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const {name} = service
     const backups = autopilot.part(UpdateBackups)
     await backups.finishInterrupted(run, service, options)
-    if ((await reviewStop(autopilot, name)) || (await updater.isStopped?.()) === true)
+    if ((await reviewStop(autopilot, name)) || (await updater.isStopped?.()) === true) {
       return this.skipStopped(run, name)
+    }
 
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
@@ -342,8 +345,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
-    for (const component of backup?.components ?? [])
+    for (const component of backup?.components ?? []) {
       if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
+    }
 
     onPhase?.(`${name}: create a rollback point`)
     const kept = await updater.createRollbackPoint(run)

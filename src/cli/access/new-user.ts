@@ -14,8 +14,9 @@ export function askPasswordFor(
   note: (text: Prose) => void,
 ): ResultAsync<{readonly password?: string}, Failure> {
   if (!id.endsWith('@pve')) return okAsync({})
-  if (prompt.possible)
+  if (prompt.possible) {
     return prompt.newSecret(`Password for ${id}:`, '--password-file').map((password) => ({password: password.reveal()}))
+  }
   note(prose`${id} cannot log in without a password; to set one: ${homelab`proxmox user password ${id}`}`)
   return okAsync({})
 }

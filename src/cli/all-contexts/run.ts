@@ -25,8 +25,9 @@ interface Invocation {
 /** Runs a read-only command for all contexts at once, and merges the results. Failed contexts are named on stderr. */
 export async function runInAllContexts(command: Command, invocation: Invocation): Promise<Output> {
   const {environment, kind, renderOptions, tokens} = invocation
-  if (tokens.some(({flag}) => flag === 'context'))
+  if (tokens.some(({flag}) => flag === 'context')) {
     command.fail('usage', '--all-contexts cannot be used with --context', {hint: 'omit one of them'})
+  }
   if (renderOptions.format === 'name') {
     command.fail('usage', '--all-contexts cannot be used with -o name, because a name does not identify its server', {
       hint: 'use --json or -o csv, which include the context',
@@ -42,8 +43,9 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
 
   const {platform} = command.runtime
   const outcomes = namesSeveralTargets(tokens) ? all : withoutUnmatched(all, command)
-  for (const {name, result} of outcomes)
+  for (const {name, result} of outcomes) {
     if (result.isErr()) await command.printError(failureIn(name, result.error, platform))
+  }
   return kind === 'list'
     ? mergeLists(outcomes, renderOptions)
     : command.unwrap(mergeReports(outcomes, renderOptions, platform))
@@ -52,8 +54,9 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
 /** The user's own and approved contexts. Variables do not override them, because they describe only one server. */
 async function savedContexts(command: Command, environment: AppEnvironment): Promise<ContextSettings[]> {
   const {contexts, unapproved} = await command.unwrap(loadConfiguration(environment))
-  if (unapproved !== undefined)
+  if (unapproved !== undefined) {
     command.note(prose`ignoring contexts in ${unapproved.file}; to approve the file: ${homelab`config trust`}`)
+  }
   if (Object.keys(contexts).length === 0) {
     command.fail('config-invalid', '--all-contexts needs a saved context', {
       hint: prose`to log in: ${homelab`auth login https://HOST:8006`}`,
@@ -61,8 +64,9 @@ async function savedContexts(command: Command, environment: AppEnvironment): Pro
   }
 
   const overrides = ['HOMELAB_ENDPOINTS', 'HOMELAB_TOKEN_ID', 'HOMELAB_USER'].filter((name) => environment.env[name])
-  if (overrides.length > 0)
+  if (overrides.length > 0) {
     await command.warning(`--all-contexts ignores ${overrides.join(', ')}, but the commands in hints do not`)
+  }
   return Object.values(contexts)
 }
 

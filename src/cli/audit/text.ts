@@ -83,8 +83,9 @@ function headlineOf({findings, guests, ignored, skipped}: AuditReport): string {
   const sentences: string[] = []
   if (count('problem') > 0) sentences.push(`${count('problem')} of ${all} would lose data.`)
   if (count('unknown') > 0) sentences.push(`${count('unknown')} of ${all} could not be checked.`)
-  if (sentences.length === 0)
+  if (sentences.length === 0) {
     sentences.push(`No problems found in the backups of ${counted(guests.length - exempt, 'guest')}.`)
+  }
   if (warnings > 0) sentences.push(`${counted(warnings, 'warning')}.`)
   if (ignored.length > 0) sentences.push(`${counted(ignored.length, 'finding')} ignored.`)
   if (skipped.length > 0) sentences.push('Some checks were skipped.')

@@ -22,10 +22,11 @@ export function readNotes(archive: string): Result<string | undefined, Failure> 
   try {
     const stats = fs.lstatSync(file, {throwIfNoEntry: false})
     if (stats === undefined) return ok(undefined)
-    if (!stats.isFile())
+    if (!stats.isFile()) {
       return fail('refused', `${file} is a link, or not a regular file`, {
         hint: 'Delete it, or replace it with a text file',
       })
+    }
     const descriptor = fs.openSync(file, fs.constants.O_RDONLY | NO_FOLLOW)
     try {
       return ok(fs.readFileSync(descriptor, 'utf8'))
@@ -71,8 +72,9 @@ export function localArchive(file: string): Result<LocalArchive & {close(): void
     // With positions, two downloads at the same time write the same file instead of mixing their data.
     write: (bytes, position) =>
       attempt(() => {
-        for (let done = 0; done < bytes.length;)
+        for (let done = 0; done < bytes.length;) {
           done += fs.writeSync(opened(), bytes, done, bytes.length - done, position + done)
+        }
       }),
     writeNotes: (text) => attempt(() => replaceFile(`${file}.notes`, text, String(process.pid))),
     commit: () =>

@@ -42,8 +42,9 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   const typed = splitLeadingContexts(words.slice(0, -1)).rest
   const ids = Object.keys(commands)
   const [first = ''] = typed
-  if (typed.length === 1 && (first === '-c' || first === '--context'))
+  if (typed.length === 1 && (first === '-c' || first === '--context')) {
     return choose(current, valuesOf('--context', 'NAME', {command: '', current, given: [], names}))
+  }
   const stands = (start: string) => ids.some((id) => `${id} `.startsWith(`${start} `))
   // `proxmox` can be omitted.
   if (!stands(first) && stands(`proxmox ${first}`)) return answer(['proxmox', ...typed, current], vocabulary, names)
@@ -68,8 +69,9 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
 
   const open = flagOf(typed.at(-1) ?? '')
   const ask = {command: id, current, given, names}
-  if (typed.length > length && open?.value !== undefined)
+  if (typed.length > length && open?.value !== undefined) {
     return choose(current, valuesOf(open.names[0] ?? '', open.value, ask))
+  }
   const [, flag, value] = /^(--[\w-]+)=(.*)$/.exec(current) ?? []
   if (flag !== undefined && value !== undefined) {
     const values = choose(value, valuesOf(flag, flagOf(flag)?.value, ask))
@@ -187,8 +189,9 @@ export class CachedNames implements Names {
     if (this.context !== undefined) words.push('--context', this.context)
     const file = path.join(this.folder, `${keyOf(words)}.json`)
     const age = Date.now() - (fs.statSync(file, {throwIfNoEntry: false})?.mtimeMs ?? 0)
-    if (age > OLD_MS) renew(file, words, this.patienceMs)
-    else if (age > FRESH_MS) {
+    if (age > OLD_MS) {
+      renew(file, words, this.patienceMs)
+    } else if (age > FRESH_MS) {
       // Keeps other processes from renewing the file at the same time.
       fs.utimesSync(file, new Date(), new Date())
       const {spawn} = process.getBuiltinModule('node:child_process')

@@ -34,10 +34,11 @@ export function installCompletion(
   dryRun: boolean,
 ): Result<Installed, Failure> {
   const {dataDir, env, home} = environment
-  if (shell === 'powershell')
+  if (shell === 'powershell') {
     return fail('usage', 'the PowerShell profile has to be edited by hand', {
       hint: prose`add this line to $PROFILE: ${homelab`completion powershell | Out-String | Invoke-Expression`}`,
     })
+  }
   const file = {
     bash: path.join(dataDir, 'completion.bash'),
     fish: path.join(env['XDG_CONFIG_HOME'] || path.join(home, '.config'), 'fish/completions/homelab.fish'),

@@ -160,16 +160,18 @@ export function valuesOf(name: string, value: string | readonly string[] | undef
   const {command, given} = asked
   if (command.startsWith('proxmox api') && /^(?:path|--data|-d)$/.test(name)) return forApi(asked, name !== 'path')
   if (command.startsWith('autopilot ') && /^(?:--)?service$/.test(name)) return services(asked)
-  if (/^autopilot (?:un)?mute$/.test(command) && name === 'name')
+  if (/^autopilot (?:un)?mute$/.test(command) && name === 'name') {
     return [...services(asked), ...ofCluster('node', 'node')(asked), ...ofCluster('storage', 'storage')(asked)]
+  }
   if (name.startsWith('-')) {
     const called = /^[a-z]+/i.exec(value ?? '')?.[0].toLowerCase() ?? ''
     return (VALUES[called] ?? VALUES[name.replace(/^-+/, '')])?.(asked) ?? []
   }
 
   if (given.length === 0 && CREATING.test(command)) return []
-  if (given.length > 0 && command.startsWith('proxmox snapshot'))
+  if (given.length > 0 && command.startsWith('proxmox snapshot')) {
     return command.endsWith('create') ? [] : (VALUES['snapshot']?.(asked) ?? [])
+  }
   const ofTopic = TOPICS.find(([topic]) => topic.test(command))?.[1]
   const kind = VALUES[name] === undefined || (name === 'file' && ofTopic === 'iso') ? ofTopic : name
   return given.length > 0 && kind === ofTopic && !/^(names?|guest|backup)$/.test(name)

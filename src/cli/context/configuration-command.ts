@@ -103,11 +103,12 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   protected setApproval(file: string, approved: boolean): ResultAsync<void, Failure> {
     return approve(file, approved ? this.#project?.digest : undefined, this.environment).map(() => {
       // Copy the approved version now, because the autopilot keeps running it after the project changes.
-      if (path.basename(file) === AUTOPILOT_FILE)
+      if (path.basename(file) === AUTOPILOT_FILE) {
         ignoreFailure(
           approvedProject(file, this.environment)?.locate(),
           'loading the config file tries again and reports the failure',
         )
+      }
     })
   }
 
@@ -146,8 +147,9 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     const {contexts, currentContext} = await this.unwrap(this.configuration())
     await this.unwrap(setCurrentContext(this.environment, name, Object.keys(contexts)))
     const now = await this.currentName()
-    if (now !== name)
+    if (now !== name) {
       await this.warning(`in this folder, ${this.projectFile ?? 'the project file'} selects the context ${now ?? ''}`)
+    }
     return currentContext !== name
   }
 
@@ -194,8 +196,9 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   }
 
   async #nameKeptSecrets(context: StoredContext): Promise<void> {
-    for (const file of secretFilesOf(this.environment, context))
+    for (const file of secretFilesOf(this.environment, context)) {
       await this.warning(`a secret of context ${context.name} is kept in ${file}`)
+    }
   }
 
   /** Deletes the API token on the server; false for a login with a password. */

@@ -116,8 +116,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (names.length > 0) await this.unwrap(setTrust(this.environment, names, trust))
     for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
     await this.#adviseDeployments(names)
-    for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint))
+    for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint)) {
       pinFallback(context, {endpoint, fingerprint: trust.fingerprint}, this.environment)
+    }
   }
 
   async #warnAboutOutdated(server: Server): Promise<void> {
@@ -172,8 +173,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   /** Keeps a working login. Its context may still change from a CA to a fingerprint, or the other way. */
   async #keep(saved: LoggedIn, {endpoint, trust}: Server, flags: LoginCommandFlags): Promise<LoggedIn> {
     const {endpoints, name} = await this.storedContext(saved.context)
-    if (trust.kind !== 'system' && endpoints[0] === endpoint)
+    if (trust.kind !== 'system' && endpoints[0] === endpoint) {
       await this.unwrap(setTrust(this.environment, [name], trust))
+    }
     if (flags.use) await this.useContext(name)
     return {...saved, current: saved.current || flags.use}
   }
@@ -334,8 +336,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
       )
       if (
         !(await this.unwrap(this.prompt.confirm('Create an API token?', '--create-token or --no-create-token', true)))
-      )
+      ) {
         return undefined
+      }
     }
 
     this.unwrap(checkWritable(this.environment))
@@ -394,8 +397,9 @@ const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
 ])
 
 function withTokenHint(failed: Failure, id: string): Failure {
-  if (failed.kind === 'already-exists')
+  if (failed.kind === 'already-exists') {
     return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${shellWord(id)}`}
+  }
   if (failed.details?.reason === 'token-policy') {
     const hint =
       'If the policy requires privilege separation, add --role ROLE, e.g. --role Administrator. Otherwise create a token in the web interface, and log in with --token-id'

@@ -182,10 +182,13 @@ function parseFeatures(options: ContainerOptions): Result<Pick<ContainerSetup, '
 
     if (feature.startsWith('nesting=')) {
       const isOn = feature === 'nesting=1'
-      if (nesting === !isOn)
+      if (nesting === !isOn) {
         return fail('usage', 'nesting is turned both on and off', {hint: 'Set it only once', details})
+      }
       nesting = isOn
-    } else features.push(feature)
+    } else {
+      features.push(feature)
+    }
   }
 
   return ok({features, ...defined({nesting})})

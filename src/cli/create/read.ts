@@ -95,11 +95,12 @@ function checkStdin({file, ...flags}: ReadFlags): Result<void, Failure> {
     })
   }
 
-  if (flags['user-data'] === '-' && (file === '-' || readsLogin))
+  if (flags['user-data'] === '-' && (file === '-' || readsLogin)) {
     return fail('usage', 'stdin can only be used once', {
       hint: 'Use a file: --user-data FILE',
       details: {field: '--user-data'},
     })
+  }
   return file === '-' && readsLogin
     ? fail('usage', 'stdin can only be used once', {
         hint: 'Use a file: -f FILE',

@@ -23,11 +23,13 @@ export function readUserData(
 ): ResultAsync<UserData | undefined, Failure> {
   const path = flags['user-data']
   if (path === undefined) return okAsync(undefined)
-  if (flags['print-native'] === true)
+  if (flags['print-native'] === true) {
     return failAsync('usage', '--user-data has no native command', {hint: 'Use --dry-run instead of --print-native'})
+  }
   // The error for a missing file would print the text, with its secrets.
-  if (path.includes('\n'))
+  if (path.includes('\n')) {
     return failAsync('usage', '--user-data takes a file, not its content', {hint: 'Use a path, or - for stdin'})
+  }
   const [read, source] = path === '-' ? [readStdin(runtime), 'stdin'] : [readTextFile(path), path]
   return read.andThen((text) => new ResultAsync(parse(text, source)))
 }

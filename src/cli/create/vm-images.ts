@@ -47,8 +47,9 @@ export function unresolvedImages(
         })
       }
 
-      if (rest.checksum !== undefined && (isIsoVolume || parsed?.kind === 'name'))
+      if (rest.checksum !== undefined && (isIsoVolume || parsed?.kind === 'name')) {
         return fail('usage', '--checksum cannot verify a file on a storage', {hint: 'Leave out --checksum'})
+      }
       if (parsed !== undefined) images.push(parsed)
     }
 

@@ -25,10 +25,11 @@ export function changedText(change: DeviceChange): Prose {
   if (!change.changed) return `${key} of ${label}: no changes${facts(change)}${restart(change)}`
   const warned = change.task?.outcome === 'warnings' ? `, with warnings (${change.task.exitStatus})` : ''
   const lines = [`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)]
-  if (action === 'resize' && change.disk !== undefined && hasStalePendingSize(change.disk))
+  if (action === 'resize' && change.disk !== undefined && hasStalePendingSize(change.disk)) {
     lines.push(
       'the disk has grown, but its pending change could not be updated, and will show the old size after a restart',
     )
+  }
   return joinProse(lines, '\n')
 }
 

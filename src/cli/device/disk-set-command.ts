@@ -53,8 +53,9 @@ export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, 
 
   protected async plan({disk, name}: DiskArgs, flags: SetFlags) {
     const given = (Object.keys(OPTIONS) as (keyof typeof OPTIONS)[]).filter((flag) => flags[flag] !== undefined)
-    if (given.length === 0)
+    if (given.length === 0) {
       this.fail('usage', `nothing to change on ${disk}`, {hint: 'Add an option, such as --backup'})
+    }
     const options = Object.fromEntries(given.map((flag) => [OPTIONS[flag], String(flags[flag])]))
     const disks = await this.use(DiskPlaceService)
     return disks.set(this.guestType, name, disk, options, await nodeShellOf(this))

@@ -99,8 +99,9 @@ export async function undoChange(
 }
 
 export function outcomeText(outcome: WatchdogOutcome): string {
-  if (outcome.type === 'failed')
+  if (outcome.type === 'failed') {
     return `cannot undo the change, so it may still be in effect: ${outcome.failure.message}`
+  }
   if (outcome.type === 'undone') return `the change was undone: ${outcome.reason}`
   return outcome.type === 'kept' ? 'the change was confirmed' : 'nothing was changed'
 }

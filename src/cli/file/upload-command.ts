@@ -78,8 +78,9 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
           }),
     )
     this.onClose(() => source.close())
-    if (verify && source.repeatable !== true)
+    if (verify && source.repeatable !== true) {
       this.fail('usage', 'a pipe cannot be read twice for --verify', {hint: 'Leave out --verify or --size'})
+    }
     const uploads = await this.use(FileUploadService)
     const {content} = this
     const checksum = isCompressed ? undefined : expected
@@ -87,8 +88,9 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     const plan = await this.unwrap(
       uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace, keepExisting}),
     )
-    if (!plan.preview.volume.endsWith(`/${flags.name ?? own}`))
+    if (!plan.preview.volume.endsWith(`/${flags.name ?? own}`)) {
       this.note(`the file will be stored as ${plan.preview.volume}`)
+    }
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,

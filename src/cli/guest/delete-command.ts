@@ -64,10 +64,11 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     const age = flags['older-than']
     if (age === undefined) return guests
     const {old, unknown} = await this.unwrap((await this.use(AgeService)).olderThan(guests, age, flags.selector ?? []))
-    if (unknown.length > 0)
+    if (unknown.length > 0) {
       await this.warning(
         `not deleted, because their age is unknown: ${unknown.map((guest) => guestLabel(guest)).join(', ')}`,
       )
+    }
     return old
   }
 

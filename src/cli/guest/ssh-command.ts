@@ -55,8 +55,9 @@ export abstract class GuestSshCommand extends BaseCommand {
   override async run(): Promise<object> {
     const {argv, flags} = await this.parse(GuestSshCommand)
     const [name = '', ...words] = argv as string[]
-    if (flags.user?.startsWith('-'))
+    if (flags.user?.startsWith('-')) {
       this.fail('usage', `invalid value for --user: "${flags.user}"`, {hint: 'use a name, e.g. root'})
+    }
     const guests = await this.use(GuestService)
     const addresses = await this.use(AddressService)
     const guest = await this.unwrap(guests.find(this.guestType, name))

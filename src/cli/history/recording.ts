@@ -80,8 +80,9 @@ export class Recording {
   /** Runs before the request, whose reply may be lost. If the request fails, no guest matches the record. */
   private markCreated({description, newid, vmid}: Params = {}): void {
     const instance = markedInstance(Number(newid ?? vmid), description)
-    if (instance !== undefined)
+    if (instance !== undefined) {
       ignoreFailure(this.#knownHosts.markCreated(instance), 'ssh then asks about the host key')
+    }
   }
 
   private save(changes: readonly RecordedChange[]): void {

@@ -36,10 +36,11 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 const withoutProxmox = (id: string): string => id.replace(/^proxmox:/, '')
 
 function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
-  if (/^(-c|--context)=?$/.test(words[0] ?? ''))
+  if (/^(-c|--context)=?$/.test(words[0] ?? '')) {
     return failure('usage', '--context needs the name of a context', {
       hint: prose`To list them: ${homelab`context list`}`,
     })
+  }
   if (words[0]?.startsWith('-') === true) {
     // The value of a flag may be a password.
     const flag = words[0].replace(/=.*/s, '')
@@ -118,8 +119,9 @@ class CommandTree {
         given.length > 0 &&
         !this.isCommand([...topic, word]) &&
         !(topic.length === 0 && this.isCommand(['vm', word]) && !/^(create|list)$/.test(word))
-      )
+      ) {
         return this.#withoutVerb(topic, noun, [...given, ...words.slice(index)])
+      }
       const commands = this.#commandsFor(topic, word, next)
       // The words are in another order, as in `create vm web` or `vm add disk web`.
       const inner = commands.length > 0 || COMMAND_WORDS.has(word) ? this.#topic(topic, next) : undefined
@@ -174,7 +176,7 @@ class CommandTree {
   /** The topic of a word, which can also be a plural or another name. */
   #topic(from: Path, word: string): Path | undefined {
     const singular = word.replace(/s$/, '')
-    for (const start of from.length === 0 ? [from] : [from, []])
+    for (const start of from.length === 0 ? [from] : [from, []]) {
       for (const name of [
         word,
         singular,
@@ -185,6 +187,7 @@ class CommandTree {
         if (start.length < from.length && COMMAND_WORDS.has(`${guestTopic(from)} ${name}`)) continue
         if (this.#isTopic(path)) return path
       }
+    }
 
     return undefined
   }
@@ -226,8 +229,9 @@ class CommandTree {
     const isProxmox = command?.id.startsWith('proxmox:') === true
     const full = (isProxmox ? `proxmox ${text}` : text).split(' ')
     const args = Object.keys(command?.args ?? {}).map((name) => name.toUpperCase())
-    if (!READ_ONLY_COMMANDS.has(path.at(-1) ?? ''))
+    if (!READ_ONLY_COMMANDS.has(path.at(-1) ?? '')) {
       return [...full, ...(isProxmox && text === path.join(' ') ? args : [])]
+    }
     const list = [...path.slice(0, -1), 'list']
     if (path.at(-1) === 'show' && given.length === 0 && this.isCommand(list)) return this.#line(list.join(' '), given)
     if (text !== path.join(' ')) return full.map((word) => word.replace('NAME', () => given[0] ?? 'NAME'))

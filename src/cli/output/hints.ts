@@ -73,8 +73,9 @@ export class Hints {
     // A hint that repeats the typed command line has the flag already, and a second one is refused.
     if (context === undefined || typedContext(words) !== undefined || words.includes('--help')) return command
     const [topic = '', verb] = words
-    if (topic === 'auth' && verb === 'login')
+    if (topic === 'auth' && verb === 'login') {
       return words.includes('--name') ? command : command.toSpliced(3, 0, '--name', context)
+    }
     return this.#usesContext(topic, verb) ? command.toSpliced(1, 0, '-c', context) : command
   }
 

@@ -9,8 +9,9 @@ export const asBytes = (value: unknown): string => (typeof value === 'number' ? 
 
 /** Formats usage as `2 GiB of 8 GiB (25%)`. Unknown values are omitted. */
 export const asShareOf = (used: number | undefined, all: number | undefined): string | undefined => {
-  if (used === undefined || all === undefined)
+  if (used === undefined || all === undefined) {
     return used === undefined && all === undefined ? undefined : asBytes(used ?? all)
+  }
   return `${asBytes(used)} of ${asBytes(all)}${all > 0 ? ` (${asPercent(used / all)})` : ''}`
 }
 

@@ -111,8 +111,9 @@ async function yamlText(value: object): Promise<string> {
   const document = new Document(value, {aliasDuplicateObjects: false})
   visit(document, {
     Scalar(_, scalar) {
-      if (typeof scalar.value === 'string' && hasInvisible(scalar.value.replaceAll('\n', '')))
+      if (typeof scalar.value === 'string' && hasInvisible(scalar.value.replaceAll('\n', ''))) {
         scalar.type = 'QUOTE_DOUBLE'
+      }
     },
   })
   return escapeInvisible(document.toString({lineWidth: 0}))
@@ -209,8 +210,9 @@ function rowName(row: unknown, nameKey?: string): string {
   for (const key of [...(nameKey === undefined ? [] : [nameKey]), 'name', 'vmid', 'upid', 'id', 'target', 'url']) {
     const value = fieldAt(row, key)
     // A guest whose name is a number could be confused with another guest's VMID.
-    if (value !== undefined && !(key === 'name' && /^\d+$/.test(String(value)) && fieldAt(row, 'vmid') !== undefined))
+    if (value !== undefined && !(key === 'name' && /^\d+$/.test(String(value)) && fieldAt(row, 'vmid') !== undefined)) {
       return String(value)
+    }
   }
 
   return String(Object.values(row)[0] ?? '')
@@ -224,7 +226,9 @@ function inferColumns<Row>(rows: readonly Row[]): Column<Row>[] {
     for (const [key, value] of Object.entries(row ?? {})) {
       if (typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Advice)) {
         for (const inner of Object.keys(value as object)) keys.add(`${key}.${inner}`)
-      } else keys.add(key)
+      } else {
+        keys.add(key)
+      }
     }
   }
 

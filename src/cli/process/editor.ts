@@ -51,8 +51,9 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
       ? failure('refused', `editor ${program} exited with code ${ended}; nothing was changed`)
       : failure('usage', `editor ${program} ${ended}`, {hint: 'Set EDITOR to an installed editor'})
   // The user may have saved before the editor failed.
-  if (edited.unwrapOr(text) !== text)
+  if (edited.unwrapOr(text) !== text) {
     return err({...failed, hint: `Your text is in ${file}`, details: {editedFile: file}})
+  }
   await discard()
   return err(failed)
 }

@@ -49,8 +49,9 @@ async function ask(url: string, signal: AbortSignal, ca: string | undefined): Pr
         if (status >= 300 && status < 400 && location !== undefined) {
           reply.resume()
           resolve(ok({location}))
-        } else if (status === 200) void read(url, reply).then(resolve)
-        else {
+        } else if (status === 200) {
+          void read(url, reply).then(resolve)
+        } else {
           reply.resume()
           const kind = status === 404 || status === 410 ? 'not-found' : 'protocol-error'
           resolve(err(cannot(kind, url, `server returned ${status}`)))

@@ -82,8 +82,9 @@ async function reading<T>(
 async function publishedFile(image: PublishedImage, options: ImageReadOptions): Promise<UploadSource> {
   const {kind, location, stem} = image
   const close = async () => {}
-  if (kind === 'local')
+  if (kind === 'local') {
     return {sizeBytes: statSync(location).size, repeatable: true, pieces: () => createReadStream(location), close}
+  }
   const {signal = new AbortController().signal} = options
   const saved = await fromStream(download(image, options), close, {signal})
   if (saved.isOk()) return saved.value

@@ -55,8 +55,9 @@ interface OpenedSink {
  * cannot be written.
  */
 export function localSink(runtime: Runtime, file: string, sourceName: string): ResultAsync<OpenedSink, Failure> {
-  if (file === '-')
+  if (file === '-') {
     return new ResultAsync(Promise.resolve(ok({sink: stdoutSink(runtime), path: '-', replacesFile: false})))
+  }
   return ResultAsync.fromPromise(openSink(runtime, file, sourceName), (error) => cannot('write', file, error))
 }
 

@@ -106,8 +106,9 @@ export function processRuntime(): Runtime {
     onSignal(signal, handler) {
       process.on(signal, handler)
       // If the terminal has been closed, Node.js crashes when it exits normally.
-      if (signal === 'SIGHUP')
+      if (signal === 'SIGHUP') {
         process.once(signal, () => process.once('exit', () => process.kill(process.pid, 'SIGKILL')))
+      }
       return () => process.off(signal, handler)
     },
     onStdoutClosed(handler) {

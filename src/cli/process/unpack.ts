@@ -24,13 +24,14 @@ export function unpackerFor(
   // An installed xz is twice as fast as the library, and also reads SHA-256 checks and all filters.
   const isInstalled = spawnSync(program, ['--version'], {stdio: 'ignore'}).error === undefined
   if (isInstalled) return ok(withErrorText((chunks) => runProgram(program, chunks), cannotUnpack(program)))
-  if (compression === 'xz')
+  if (compression === 'xz') {
     return ok(
       withErrorText(
         unxz,
         `${cannotUnpack('homelab')}. If it is intact, it needs xz. ${String(installText('xz', platform))}`,
       ),
     )
+  }
   return fail('not-supported', `unpacking a .${compression} image needs ${program}, which is not installed`, {
     hint: prose`Use an unpacked image, or install ${program}. ${installText(program, platform)}`,
   })
@@ -38,8 +39,9 @@ export function unpackerFor(
 
 function installText(program: string, platform: NodeJS.Platform): Prose {
   if (platform === 'darwin') return prose`With Homebrew: ${runOn('this-computer')`brew install ${program}`}`
-  if (platform === 'win32')
+  if (platform === 'win32') {
     return prose`With Scoop (https://scoop.sh): ${runOn('this-computer')`scoop install ${program}`}`
+  }
   return prose`On Debian or Ubuntu: ${runOn('this-computer')`sudo apt install ${program === 'xz' ? 'xz-utils' : program}`}`
 }
 

@@ -46,10 +46,11 @@ export function guestRequestOf(
 
     return withClass(parsed.data, environment).andThen(({options, machineClass}) => {
       // The identity of a guest must not depend on the config file of the user who applies its file.
-      if (options.count !== undefined && document['count'] === undefined)
+      if (options.count !== undefined && document['count'] === undefined) {
         return fail('usage', `the machine class "${options.class}" has a count`, {
           hint: `Add count: ${options.count} to the file`,
         })
+      }
       return build(options, {context, waitFor: [], ...defined({machineClass, password})})
     })
   }

@@ -63,8 +63,9 @@ function withGuestKind(value: unknown): unknown {
 function formatOf(value: unknown): Result<Format, Violation> {
   if (!isDocument(value)) return err({path: [], message: 'is not a resource', remedy: 'write a map with kind and name'})
   const {kind} = value
-  if (typeof kind !== 'string')
+  if (typeof kind !== 'string') {
     return err({path: ['kind'], message: 'is missing', remedy: 'add it, e.g. kind: vm or kind: lxc'})
+  }
   const format = kindNamed(kind)
   if (format !== undefined) return ok(format)
   return err({path: ['kind'], message: `"${kind}" is not a known kind`, remedy: kindRemedy(kind)})

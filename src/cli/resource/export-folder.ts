@@ -47,8 +47,9 @@ export class ExportFolder {
    */
   static async open(folder: string): Promise<Result<ExportFolder, Failure>> {
     if (!fs.existsSync(folder)) return ok(new ExportFolder(folder, []))
-    if (!fs.statSync(folder).isDirectory())
+    if (!fs.statSync(folder).isDirectory()) {
       return fail('usage', `--to: ${folder} is not a folder`, {hint: 'To write one file, redirect the output instead'})
+    }
     const parser = new DocumentParser()
     return resourceFiles('.', folder).asyncMap(async (names) => {
       const files: ExistingFile[] = []
@@ -123,8 +124,9 @@ export class ExportFolder {
       for (const name of file.split('/')) {
         current = path.join(current, name)
         const stats = fs.lstatSync(current, {throwIfNoEntry: false})
-        if (stats?.isSymbolicLink() === true)
+        if (stats?.isSymbolicLink() === true) {
           return fail('refused', `--to: ${current} is a symbolic link`, {hint: 'Remove the link, and export again'})
+        }
         if (stats?.isDirectory() !== true) break
       }
     }

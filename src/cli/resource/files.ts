@@ -62,8 +62,9 @@ export function resourceFiles(given: string, cwd: string): Result<string[], Fail
     const real = fs.realpathSync(path.resolve(cwd, name))
     const stats = fs.statSync(real)
     // A link can lead to a device or a pipe, which would be read forever.
-    if (!stats.isDirectory())
+    if (!stats.isDirectory()) {
       return stats.isFile() && /\.(json|ya?ml)$/.test(name) && !isConfigFile(path.resolve(cwd, name)) ? [name] : []
+    }
     // Symbolic links can form a loop.
     if (visited.has(real)) return []
     visited.add(real)

@@ -30,10 +30,11 @@ export abstract class ResourceCommand extends UndoableCommand {
   ): Promise<{desired: Desired[]; settings: ApplySettings}> {
     const desired = await this.unwrap(loadResources(paths, this.runtime))
     const set = flags.set ?? defaultSetName(paths, this.runtime.cwd)
-    if (flags.prune && set === undefined)
+    if (flags.prune && set === undefined) {
       this.fail('usage', '--prune needs the name of the set when the files come from standard input', {
         hint: 'Add --set NAME',
       })
+    }
     const choices = {
       prune: flags.prune,
       allowNoBackup: flags['allow-no-backup'],
@@ -87,8 +88,9 @@ export abstract class ResourceCommand extends UndoableCommand {
   ): Promise<object> {
     this.#isAgreed = flags.yes === true
     const text = planText(plan.preview.resources, flags.restart)
-    if (flags['dry-run'] === true)
+    if (flags['dry-run'] === true) {
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
+    }
     const isIrreversible = plan.preview.resources.some(({irreversible = []}) => irreversible.length > 0)
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)

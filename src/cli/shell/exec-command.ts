@@ -84,10 +84,11 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
     const {all, selector: selectors = []} = flags
     this.#hasSeveralGuests = all || selectors.length > 0 || names.length > 1
-    if (this.#hasSeveralGuests && flags.tty === true)
+    if (this.#hasSeveralGuests && flags.tty === true) {
       this.fail('usage', 'several guests cannot share a terminal', {
         hint: 'Run the command once for each guest',
       })
+    }
 
     const service = await this.use(GuestService)
     const guests = await this.unwrap(service.select(this.guestType, {names, selectors, all}))
@@ -133,10 +134,11 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     }
 
     const input = this.unwrap(read)
-    if (input.length > MAX_SHARED_INPUT_BYTES)
+    if (input.length > MAX_SHARED_INPUT_BYTES) {
       this.fail('usage', 'the input for several guests is limited to 16 MiB', {
         hint: 'Run the command once for each guest',
       })
+    }
     return input
   }
 
@@ -144,8 +146,9 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const result = await this.execute(guest, command, {...flags, stdin: false})
     if (result.isErr()) return err(result.error)
     const end = result.value
-    if (this.format === 'table')
+    if (this.format === 'table') {
       await this.pass({...end, stdout: labelled(guest, end.stdout), stderr: labelled(guest, end.stderr)})
+    }
     const document = execDocument(guest, end)
     if (end.exitCode === 0) return ok(document)
     return fail('task-failed', `the command exited with ${end.exitCode ?? shellExitCode(end)}`, {

@@ -57,14 +57,16 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     const source = await this.unwrap(localSource(this.runtime, local))
     const path = this.pathIn(String(args.remote), source.name)
     const isWindows = !path.startsWith('/')
-    if (flags.parents === true && isWindows)
+    if (flags.parents === true && isWindows) {
       this.fail('usage', '--parents does not support Windows paths', {hint: 'Create the folder in the guest first'})
+    }
     const guests = await this.use(GuestService)
     const guest = await this.unwrap(guests.find(this.guestType, String(args.name)))
     if (flags.parents === true) await this.runOnPath(guest, ['mkdir', '-p'], posix.dirname(path), flags as FileFlags)
     const copied = await this.push(guest, path, source, flags as FileFlags)
-    if (source.isExecutable === true && !isWindows)
+    if (source.isExecutable === true && !isWindows) {
       await this.runOnPath(guest, ['chmod', '+x'], path, flags as FileFlags)
+    }
     return this.present(
       {...guestOnNode(guest), local, remote: path, ...copied},
       {text: `${copied.bytes} bytes copied to ${path} in ${guest.name ?? guest.vmid}`},

@@ -76,8 +76,9 @@ async function forward(ssh: Ssh, jump: JumpHost, address: string, signal: AbortS
   if (signal.aborted && !hasAnswered) return ok(silence)
   if (hasAnswered || end.value.exitCode === 0) return ok({ok: true, seen: `${address} accepts connections`})
   const said = trimmedLines(Buffer.from(end.value.stderr).toString()).slice(-3).join('; ')
-  if (said.includes('connect failed: Connection refused'))
+  if (said.includes('connect failed: Connection refused')) {
     return ok({ok: false, seen: `${address} refuses connections`})
+  }
   if (said.includes('connect failed')) return ok(silence)
   return fail('unreachable', `cannot connect through ${sshLabel(jump)} without a prompt: ${said}`, {
     hint: nodeSshHint('NODE', jump),

@@ -61,8 +61,9 @@ export function settingsFrom(
   }
 
   const field = Object.keys(ELSEWHERE).find((key) => pairs[key] !== undefined)
-  if (field !== undefined)
+  if (field !== undefined) {
     return fail('usage', `cannot set ${field} here`, {hint: ELSEWHERE[field] ?? '', details: {field}})
+  }
   const {bwlimit, shared} = flags
   const content = wordsOf(flags.content)
   const nodes = wordsOf(flags.nodes)
@@ -73,8 +74,9 @@ export function settingsFrom(
   const add = defined({content: wordsOf(flags['add-content']), nodes: wordsOf(flags['add-nodes'])})
   const remove = [...(flags.unset ?? []).flatMap((keys) => keys.split(',')), ...(flags['all-nodes'] ? ['nodes'] : [])]
   const secrets = flags['password-stdin'] || flags['password-file'] !== undefined || flags['keyring-file'] !== undefined
-  if (Object.keys({...values, ...add}).length === 0 && remove.length === 0 && !secrets)
+  if (Object.keys({...values, ...add}).length === 0 && remove.length === 0 && !secrets) {
     return fail('usage', 'nothing to change', {hint: 'Add --content, --nodes, key=value or --unset KEY'})
+  }
   return ok({add, values, remove: [...new Set(remove)]})
 }
 

@@ -56,8 +56,9 @@ export abstract class ApiCommand extends BaseCommand {
     const {method} = this
     const params = this.unwrap(parseParams(flags.data ?? []))
     for (const [key, value] of Object.entries(params)) {
-      if (typeof value === 'string' && value.startsWith('@'))
+      if (typeof value === 'string' && value.startsWith('@')) {
         params[key] = await this.unwrap(readReference(value, this.runtime))
+      }
     }
 
     const clean = this.unwrap(readPath(path))
@@ -115,12 +116,14 @@ export function parseParams(pairs: readonly string[]): Result<Record<string, str
 
 /** Accepts a path with or without `/api2/json` and the first slash. */
 function readPath(text: string): Result<string, Failure> {
-  if (/^https?:/i.test(text))
+  if (/^https?:/i.test(text)) {
     return fail('usage', 'invalid path: it contains a server', {
       hint: 'The server comes from the context. Use a path, e.g. /nodes',
     })
-  if (text.includes('?'))
+  }
+  if (text.includes('?')) {
     return fail('usage', 'invalid path: it contains a "?"', {hint: 'Use -d key=value for each parameter'})
+  }
   const below = text.replace(/^\/?api2\/json(?=\/|$)/, '')
   return ok(below.startsWith('/') ? below : `/${below}`)
 }

@@ -148,14 +148,16 @@ export function readTemplateBuild(
     const checksum = flags.checksum === undefined ? undefined : yield* parseChecksum(flags.checksum)
     const boot = yield* readTemplateBoot(flags)
     const files = flags['ssh-key'] ?? []
-    if (flags['user-data'] === '-' && files.includes('-'))
+    if (flags['user-data'] === '-' && files.includes('-')) {
       return fail('usage', 'stdin can only be used once', {hint: 'Use a file: --user-data FILE'})
+    }
     const sshKeys = yield* readSshKeys({files, agent: false, urls: []}, runtime, signal)
     const file = yield* readUserData(flags, runtime)
     const userData = file && (yield* withLoginUser(file, flags.user))
     const login = yield* cloudInitValues(defined({user: userData?.loginUser ?? flags.user, sshKeys}))
-    if (userData !== undefined && boot === undefined)
+    if (userData !== undefined && boot === undefined) {
       return fail('usage', '--user-data needs the boot that --no-agent skips', {hint: 'Omit one of the two flags'})
+    }
     if (userData?.format === 'other') {
       return fail('usage', '--user-data: a template takes only a cloud-config file or a script', {
         hint: 'Start the file with #cloud-config or #!, or pass it to "vm create"',

@@ -62,8 +62,9 @@ export async function buildMissingTemplate(
   const pve = await command.pve()
   const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
   await command.unwrap(confirmMissing(pve, missing, notFound))
-  if (!flags.download || flags.wait === false)
+  if (!flags.download || flags.wait === false) {
     command.fail({...notFound, hint: prose`Build it first: ${homelab`proxmox template build ${name}`}`})
+  }
 
   const plan = async () => {
     await offerContent(command, 'import', flags)

@@ -71,9 +71,11 @@ export function withSample({problem: _, ...state}: TopState, sample: Sample): To
     const [disk, net] = [diskReadBytes + diskWriteBytes, netInBytes + netOutBytes]
     const last = state.marks.get(vmid)
     const seconds = (sample.atMs - (last?.atMs ?? sample.atMs)) / 1000
-    if (last !== undefined && last.disk === disk && last.net === net && seconds < 15) marks.set(vmid, last)
-    else if (last === undefined || seconds <= 0) marks.set(vmid, {atMs: sample.atMs, disk, net})
-    else {
+    if (last !== undefined && last.disk === disk && last.net === net && seconds < 15) {
+      marks.set(vmid, last)
+    } else if (last === undefined || seconds <= 0) {
+      marks.set(vmid, {atMs: sample.atMs, disk, net})
+    } else {
       const rate = (now: number, before: number) => Math.max(0, Math.round((now - before) / seconds))
       const rates = {diskBytesPerSecond: rate(disk, last.disk), netBytesPerSecond: rate(net, last.net)}
       marks.set(vmid, {atMs: sample.atMs, disk, net, rates})
@@ -84,8 +86,9 @@ export function withSample({problem: _, ...state}: TopState, sample: Sample): To
   if (sample.tasks.length === 0) return {...state, sample, marks}
   const finishedAt = new Map(state.finishedAt)
   const seenAt = state.finishedAt === undefined ? Number.NEGATIVE_INFINITY : sample.atMs
-  for (const task of sample.tasks)
+  for (const task of sample.tasks) {
     if (task.state !== 'running' && !finishedAt.has(task.upid)) finishedAt.set(task.upid, seenAt)
+  }
   return {...state, sample, marks, finishedAt}
 }
 

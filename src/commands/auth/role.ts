@@ -58,19 +58,22 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const quoted = typed.some((word) => word.includes(' ')) ? typed : [typed.join(' ')]
     const lines = await Promise.all(quoted.map((line) => this.commandLine(line)))
     const seedStorage = flags['seed-storage'] ?? DEFAULT_SEED_STORAGE
-    if (!/^[a-z][\w.-]*$/i.test(seedStorage))
+    if (!/^[a-z][\w.-]*$/i.test(seedStorage)) {
       this.fail('usage', `invalid storage name "${seedStorage}"`, {
         hint: prose`To list storages: ${homelab`proxmox storage list`}`,
       })
+    }
     const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
     const grantee = await this.grantee(flags)
     const isOwnLogin = (flags.user ?? flags.token ?? flags.group) === undefined
     const hints = isOwnLogin ? this.hints.forGrants : this.hints
     const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.adapt(line))
-    if (grantee.kind === 'token')
+    if (grantee.kind === 'token') {
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
-    if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify')))
+    }
+    if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify'))) {
       await this.warning("this role has Sys.Modify on /, which can also change the datacenter's settings")
+    }
     if (lines.some(({command}) => /^proxmox backup (?:restore|test)$/.test(command))) {
       this.note(
         'restoring a mapped device also needs Mapping.Use. Since Proxmox VE 9, a privileged container needs Sys.Modify on /, or SSH as root',

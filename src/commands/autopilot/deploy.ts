@@ -66,10 +66,11 @@ export default class AutopilotDeploy extends AutopilotCommand {
       return removeDeployment(this, await this.parts(flags), {name, found, record, settings, flags})
     }
 
-    if (record !== undefined && record.name !== name)
+    if (record !== undefined && record.name !== name) {
       await this.warning(
         `this config file is also deployed to ${record.name}; remove that deployment, or every job will run twice`,
       )
+    }
     return this.deploy(name, this.unwrap(found), flags)
   }
 
@@ -89,17 +90,19 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const revoked = await this.unwrap(pve.service(DeployedAccess).revocations(name, aclOf(grants)))
     const access = {grants, revoked, sideEffects: sideEffects(grants, needs.facts.release)}
     for (const service of needs.notFound) await this.warning(`${service} gets no privileges: its guest was not found`)
-    for (const service of needs.unread)
+    for (const service of needs.unread) {
       await this.warning(
         `cannot read the guest of ${service}, so the API token gets no access to the storages and bridges needed to restore it`,
       )
+    }
     const steps = [
       plan.text,
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
       `${settings.file} with the secrets that it refers to`,
     ]
-    if (timezone !== undefined)
+    if (timezone !== undefined) {
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
+    }
     steps.push(sshPlan(settings, needs, granted).join('\n'))
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
     for (const step of steps) this.note(step)

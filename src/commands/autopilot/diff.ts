@@ -52,8 +52,9 @@ export default class AutopilotDiff extends AutopilotCommand {
       backup.time > since ? 'no export is that old; comparing with the oldest' : 'comparing with the export'
     this.note(`${chosen} from ${asTime(time)} (${shortBackupId(backup.id)})`)
     const typed = this.globals.context
-    if (typed !== undefined && context !== undefined && typed !== context)
+    if (typed !== undefined && context !== undefined && typed !== context) {
       await this.warning(`the export was made from the context ${context}, but it is compared with ${typed}`)
+    }
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
     return this.present(

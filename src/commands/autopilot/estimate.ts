@@ -49,16 +49,18 @@ export default class AutopilotEstimate extends AutopilotCommand {
     const retention = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const scenario = defined({count: flags.count, dailyChange: flags['daily-change'], retention})
     if (flags.size !== undefined) {
-      if (argv.length > 0)
+      if (argv.length > 0) {
         this.fail('usage', '--size cannot be used with service names', {hint: 'Leave one of them out'})
+      }
       const estimate = estimateWhatIf({...scenario, sizeBytes: flags.size})
       return this.present<object, object>(estimate, {rows: estimate.methods, text: whatIfText(estimate)})
     }
 
-    if (Object.keys(scenario).length > 0)
+    if (Object.keys(scenario).length > 0) {
       this.fail('usage', '--count, --daily-change and the retention flags need --size', {
         hint: 'Add the size of one guest, e.g. --size 50GiB',
       })
+    }
     const services = await this.services(argv as string[])
     const estimates = new StorageEstimates(await this.open())
     this.progress.start('estimate')

@@ -105,8 +105,9 @@ export default class AutopilotIgnore extends AutopilotCommand {
         'Another guest or another reason will still be reported.',
       ].join('\n')
     const result = {id: finding.id, context: name, file, setting: 'audit.ignore', entries: plan.entries}
-    if (flags['dry-run'])
+    if (flags['dry-run']) {
       return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
+    }
 
     const wasShown = this.prompt.possible && !flags.yes
     if (wasShown) {

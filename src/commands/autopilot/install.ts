@@ -34,16 +34,18 @@ export default class AutopilotInstall extends AutopilotCommand {
     const serve = ['autopilot', 'serve', '--file', file, ...serveArguments(flags, this.runtime.cwd)]
     const unit = unitFor([...ownProgram(this.config.root), ...serve], this.environment)
     const {text} = unit
-    if (flags['dry-run'])
+    if (flags['dry-run']) {
       return this.present(
         {dryRun: true, unit: unit.file, text},
         {text: `would write ${unit.file}:\n\n${text}`, verbatim: true},
       )
+    }
     const {programs} = this
-    if (flags.start && !(await hasSystemd(programs)))
+    if (flags.start && !(await hasSystemd(programs))) {
       this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {
         hint: prose`To run the autopilot in this terminal: ${homelab`autopilot serve`}`,
       })
+    }
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
     // A running service keeps its old flags until it restarts, which must follow the reload of its unit.

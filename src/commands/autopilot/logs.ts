@@ -38,8 +38,9 @@ export default class AutopilotLogs extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotLogs)
-    if (flags.follow && this.format !== 'table')
+    if (flags.follow && this.format !== 'table') {
       this.fail('usage', `--follow cannot print ${this.format}`, {hint: 'Omit --follow, or use --since instead'})
+    }
     const {services} = await this.settingsWithGuests()
     const [service] = args.service === undefined ? [] : await this.named(services, [args.service])
     const since = flags.since === undefined ? 0 : momentAt(flags.since, this.runtime.now()).getTime()
@@ -51,9 +52,11 @@ export default class AutopilotLogs extends AutopilotCommand {
     const selected = all.filter(isSelected)
     const count = flags.lines ?? (flags.since === undefined ? DEFAULT_ENTRIES : Infinity)
     const entries = selected.slice(Math.max(0, selected.length - count))
-    if (all.length === 0)
+    if (all.length === 0) {
       this.note(prose`the daemon log is empty. To start the daemon: ${homelab`autopilot install --start`}`)
-    else if (selected.length === 0) this.note('no log entries match')
+    } else if (selected.length === 0) {
+      this.note('no log entries match')
+    }
     if (!flags.follow) return this.present(entries, {text: entries.map(entryText).join('\n'), verbatim: true})
 
     for (const entry of entries) this.line(entryText(entry))

@@ -34,8 +34,9 @@ export default class AutopilotMute extends MuteCommand {
       const name = await this.alertName(autopilot, args.name)
       if (flags.off) state.messages.unmute(name)
       else state.messages.mute(name, flags.for === undefined ? undefined : timing.now() + flags.for)
-      if (!flags.off && flags.for === undefined)
+      if (!flags.off && flags.for === undefined) {
         this.note(prose`muted alerts for ${name} until it recovers. To unmute: ${homelab`autopilot unmute ${name}`}`)
+      }
     }
 
     return this.presentMutes(autopilot)

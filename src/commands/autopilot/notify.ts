@@ -31,10 +31,11 @@ export default class AutopilotNotify extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotNotify)
     if (args.channel !== undefined) {
-      if (flags.summary)
+      if (flags.summary) {
         this.fail('usage', '--summary takes no channel name', {
           hint: prose`Run: ${homelab`autopilot notify --summary`}`,
         })
+      }
       await this.sendTest(args.channel)
       return this.present({channel: args.channel, sent: true}, {text: `${args.channel}: test message sent`})
     }
@@ -77,8 +78,9 @@ export default class AutopilotNotify extends AutopilotCommand {
   private async sendSummary(autopilot: Autopilot, isDryRun = false): Promise<object> {
     const summary = await freshSummary(autopilot)
     if (!isDryRun) {
-      if (!autopilot.settings.channels.some(({on}) => on.has('summary')))
+      if (!autopilot.settings.channels.some(({on}) => on.has('summary'))) {
         await this.warning('the summary is not sent, because no notification channel receives the event `summary`')
+      }
       autopilot.part(Outbox).queue(summary)
       await this.deliver(autopilot)
     }

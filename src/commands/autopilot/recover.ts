@@ -88,8 +88,9 @@ export default class AutopilotRecover extends RecoveryCommand {
 
     let addedStorages: string[] = []
     if (involvesGuests(autopilot.settings, request)) {
-      if (!continues && !flags['dry-run'])
+      if (!continues && !flags['dry-run']) {
         addedStorages = await this.addBackupStorages(autopilot, opened.bundle, request, flags)
+      }
       opened = await this.findGuests(autopilot, opened, flags.storage)
       autopilot = await this.openRecovered(opened)
     }
@@ -121,8 +122,9 @@ export default class AutopilotRecover extends RecoveryCommand {
   #source({from, kit, storage}: Partial<Record<'from' | 'kit' | 'storage', string | undefined>>): RecoverySource {
     const {cwd} = this.runtime
     if (storage !== undefined) return {storage}
-    if (kit !== undefined)
+    if (kit !== undefined) {
       return {kit: path.resolve(cwd, kit), ...(from !== undefined && {from: path.resolve(cwd, from)})}
+    }
     if (from !== undefined) return {from: /^\.\.?(?:\/|$)/.test(from) ? path.resolve(cwd, from) : from}
     return this.fail('usage', 'missing backup source for the recovery', {
       hint: 'Use --kit FILE, --storage STORAGE or --from DESTINATION',
@@ -132,10 +134,11 @@ export default class AutopilotRecover extends RecoveryCommand {
   /** Returns the run ID of an interrupted recovery. Fails with `locked` if another process is still working on it. */
   #unfinished({state}: Autopilot): string | undefined {
     const run = unfinishedRecovery(state)
-    if (run !== undefined && state.activeRuns().has(run))
+    if (run !== undefined && state.activeRuns().has(run)) {
       this.fail('locked', `the recovery ${run} is in progress`, {
         hint: prose`To see its progress: ${homelab`autopilot runs ${run}`}`,
       })
+    }
     return run
   }
 }

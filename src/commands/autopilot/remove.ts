@@ -60,10 +60,11 @@ export default class AutopilotRemove extends EntryCommand {
     const removal = entry.removal && this.unwrap(entry.removal())
     const edit = removal && (await this.prepare(autopilot, removal.edit))
     const service = flags['delete-backups'] ? this.unwrap(serviceToDelete(entry, this.isDeployed)) : undefined
-    if (removal === undefined && service === undefined)
+    if (removal === undefined && service === undefined) {
       this.fail('not-found', `${name} was already removed, and only its backups are left`, {
         hint: prose`To delete them: ${homelab`autopilot remove ${name} --delete-backups`}`,
       })
+    }
 
     const files = edit?.files ?? []
     const from = files.length === 0 ? '' : ` from ${files.join(' and ')}`

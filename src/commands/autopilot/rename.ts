@@ -53,7 +53,7 @@ export default class AutopilotRename extends EntryCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotRename)
-    if (this.isDeployed)
+    if (this.isDeployed) {
       this.fail(
         'not-supported',
         'cannot rename a service while its history is in the container of a deployed autopilot',
@@ -61,12 +61,13 @@ export default class AutopilotRename extends EntryCommand {
           hint: prose`To give a folder another name anyway, remove it, then run: ${homelab`autopilot add folder PATH --name NAME`}`,
         },
       )
+    }
     const autopilot = await this.open()
     const {settings, state} = autopilot
     const all = [...settings.services, ...settings.skipped]
     const service = (await this.named(all, [args.service]))[0]!
     const [from, to, storedAs] = [service.name, args.name, storedName(service)]
-    if (!RENAMEABLE_TYPES.includes(service.type))
+    if (!RENAMEABLE_TYPES.includes(service.type)) {
       this.fail(
         'not-supported',
         `cannot rename ${from}, because a service of type ${service.type} depends on its name`,
@@ -74,18 +75,21 @@ export default class AutopilotRename extends EntryCommand {
           hint: 'Only folders, Docker services and hosts can be renamed',
         },
       )
+    }
     this.unwrap(await checkNewName(autopilot, from, to))
     this.unwrap(checkIdle(autopilot, from))
     const edit = await this.prepare(autopilot, (text) => renameService(text, from, to, storedAs))
 
     const result = {name: to, previousName: from, storedAs, files: edit.files}
-    if (flags['dry-run'])
+    if (flags['dry-run']) {
       return this.present({...result, changed: false, dryRun: true}, {text: `would rename ${from} to ${to}`})
+    }
     await this.unwrap(edit.save())
     state.renameService(from, to)
     const checks = settings.monitoring.services.find(({name}) => name === from)?.checks ?? []
-    if (checks.some(({type}) => type === 'push'))
+    if (checks.some(({type}) => type === 'push')) {
       await this.warning(`the URL of the push check has changed. The dashboard page of ${to} shows the new one`)
+    }
     const folderNote =
       to === storedAs ? [] : [`Its backups continue. On the backup disks, they keep the name ${storedAs}.`]
     return this.present({...result, changed: true}, {text: [`renamed ${from} to ${to}`, ...folderNote].join('\n')})
@@ -99,8 +103,9 @@ async function checkNewName(autopilot: Autopilot, from: string, to: string): Pro
   const checked = checkName('service', to, all, hint)
   if (checked.isErr()) return checked
   const owner = all.find(({name, storedAs}) => name !== from && storedAs === to)
-  if (owner !== undefined)
+  if (owner !== undefined) {
     return fail('already-exists', `the backups of ${owner.name} are stored under the name ${to}`, {hint})
+  }
   if ((await findRemoved(autopilot, to)) === undefined) return ok()
   return fail('already-exists', `a removed service named ${to} still has backups`, {hint})
 }

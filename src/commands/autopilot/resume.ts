@@ -101,10 +101,11 @@ export default class AutopilotResume extends AutopilotCommand {
       )
     }
 
-    if (kind === 'recover')
+    if (kind === 'recover') {
       return this.fail('refused', `the recovery ${run} has ended`, {
         hint: 'To retry the failed steps, run the same recover command again',
       })
+    }
 
     if (kind === 'upgrade') {
       const context = await this.unwrap(this.clusterContext())

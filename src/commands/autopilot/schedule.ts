@@ -36,14 +36,16 @@ export default class AutopilotSchedule extends AutopilotCommand {
 
   private async save(file: string, schedule: string, timeZone: string): Promise<void> {
     const now = this.runtime.now()
-    if (nextScheduled(schedule, now / 1000, timeZone) === undefined)
+    if (nextScheduled(schedule, now / 1000, timeZone) === undefined) {
       this.fail('usage', `invalid schedule "${schedule}"`, {hint: "Use a time such as 02:00 or 'sun 04:30'"})
+    }
     const expected = this.unwrap(checkEditable(file, this.environment))
     const text = this.unwrap(replaceSetting(expected, ['backup', 'schedule'], schedule))
     await this.unwrap(this.load({file, text}))
     await this.unwrap(replaceConfig(file, {expected, text}, now, this.environment))
     this.note(`saved ${file}`)
-    if (this.deploymentRecord() !== undefined)
+    if (this.deploymentRecord() !== undefined) {
       this.note(prose`To apply it in the container: ${homelab`autopilot deploy`}`)
+    }
   }
 }

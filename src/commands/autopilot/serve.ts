@@ -115,8 +115,9 @@ export default class AutopilotServe extends CredentialCommand {
     for (const warning of startWarnings(autopilot.settings)) await this.warning(warning)
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))
-    if (this.runtime.stdout.isTTY)
+    if (this.runtime.stdout.isTTY) {
       this.note('stopped: no backups or health checks will run until you start the daemon again')
+    }
     this.daemonLog.write('stopping')
     await server.close()
     // Interrupted runs record their progress, and are continued at the next start.

@@ -65,8 +65,9 @@ export default class AutopilotStatus extends AutopilotCommand {
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
     // reports that.
     if (settings.approved?.isCurrent === false) this.endWith(EXIT_CODES['check-failed'])
-    if (flags.lost !== undefined)
+    if (flags.lost !== undefined) {
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
+    }
     await this.warnAboutUnlistedGuests(autopilot)
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
     await this.deliver(autopilot)
@@ -86,8 +87,9 @@ export default class AutopilotStatus extends AutopilotCommand {
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? compact(rows.map(({problem}) => problem)) : []
     const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot))
-    if (this.format === 'table' && findings.length > 0)
+    if (this.format === 'table' && findings.length > 0) {
       this.onClose(() => this.note(prose`\n${joinProse(findings, '\n\n')}`))
+    }
     return shown
   }
 

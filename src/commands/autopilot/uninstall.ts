@@ -33,23 +33,26 @@ export default class AutopilotUninstall extends AutopilotCommand {
     await confirm(this, 'Stop all scheduled backups and alerts? No backup is deleted.', flags)
     await this.unwrap(removeUnit(this.programs, environment))
     // Other services of this user may rely on lingering, and it may have been on before the installation.
-    if (environment.uid !== 0)
+    if (environment.uid !== 0) {
       this.note(
         prose`lingering stays as it is, in case other services need it. To turn it off: ${runOn('this-computer')`loginctl disable-linger`}`,
       )
+    }
     return present(`stopped the autopilot and deleted ${unit}`, {changed: true})
   }
 
   /** Ends the command if the autopilot keeps running in a way that this user's unit does not cover. */
   private refuseIfElsewhere(): void {
     const container = this.deploymentRecord()?.name
-    if (container !== undefined)
+    if (container !== undefined) {
       this.fail('refused', `the autopilot runs in the container ${container}`, {
         hint: prose`To remove that container: ${homelab`autopilot deploy --remove`}`,
       })
-    if (hasUnit({...this.environment, uid: 0}))
+    }
+    if (hasUnit({...this.environment, uid: 0})) {
       this.fail('refused', 'the autopilot is installed as a system service', {
         hint: prose`Run: ${runOn('this-computer')`sudo homelab autopilot uninstall`}`,
       })
+    }
   }
 }

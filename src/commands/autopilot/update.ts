@@ -70,10 +70,11 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const {parallel} = flags
     if (flags.check) return this.list(autopilot, services, parallel)
     const names = services.map(({name}) => name)
-    for (const {run, service} of interruptedSteps(autopilot.state, 'update', names))
+    for (const {run, service} of interruptedSteps(autopilot.state, 'update', names)) {
       this.note(
         prose`run ${run} has not finished the update of ${service}; to resume the run: ${homelab`autopilot resume ${run}`}`,
       )
+    }
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
       runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
     )

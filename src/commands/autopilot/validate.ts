@@ -44,10 +44,11 @@ export default class AutopilotValidate extends AutopilotCommand {
     const summary = {file, services: services.length, channels: channels.length}
     const hasRepositoryOrCopies = settings.backup.repository !== undefined || settings.copies.length > 0
     const autopilot = flags.online || hasRepositoryOrCopies ? await this.open() : undefined
-    for (const assumption of (await autopilot?.part(Survival).assumptions()) ?? [])
+    for (const assumption of (await autopilot?.part(Survival).assumptions()) ?? []) {
       this.note(
         `${assumption}. If that location is wrong, set the place key in the config file, e.g. place: home or place: office`,
       )
+    }
     if (!flags.online || autopilot === undefined) {
       const forecasts = autopilot === undefined ? [] : await forecastDestinations(autopilot)
       const destinations = forecasts.filter(({download}) => download !== undefined)

@@ -31,8 +31,9 @@ export default class Apply extends ResourceCommand {
     const {flags} = await this.parse(Apply)
     const {desired, settings} = await this.load(flags.file, flags)
     const service = await this.use(ApplyService)
-    if (!flags['dry-run'] && (flags.prune || desired.some(({kind}) => kind === 'vm' || kind === 'lxc')))
+    if (!flags['dry-run'] && (flags.prune || desired.some(({kind}) => kind === 'vm' || kind === 'lxc'))) {
       this.unwrap(await awaitGuestTasks(await this.pve(), this.waitOptions(flags)))
+    }
     const plan = await this.unwrap(service.plan(desired, {...settings, restart: flags.restart}))
     return this.applyPlan(plan, flags, 'Apply')
   }

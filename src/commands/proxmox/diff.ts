@@ -35,8 +35,9 @@ export default class Diff extends ResourceCommand {
   async run() {
     const {flags} = await this.parse(Diff)
     if (flags.since !== undefined) return this.handOver('autopilot:diff', this.argv).then(() => ({}))
-    if (flags.file === undefined)
+    if (flags.file === undefined) {
       return this.fail('usage', 'nothing to compare with', {hint: 'Use -f PATH, or --since WHEN'})
+    }
     const {desired, settings} = await this.load(flags.file, flags)
     const {resources} = await this.unwrap((await this.use(ApplyService)).diff(desired, settings, flags.all))
     const isInvalid = resources.some(({problems}) => problems?.some(({code}) => code === 'invalid-parameter'))

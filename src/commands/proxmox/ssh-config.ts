@@ -42,10 +42,11 @@ export default class SshConfig extends HostsCommand {
     const list = jump === undefined ? found : {...found, hosts: await this.jumpTargets(service, found.hosts)}
     // The block of such a guest would apply to its own ProxyCommand, which would start ssh without end.
     const namesake = list.hosts.find(({name}) => name.toLowerCase() === jump?.host.toLowerCase())
-    if (namesake !== undefined)
+    if (namesake !== undefined) {
       this.fail('conflict', `guest ${namesake.vmid} would get the name of the jump host, ${namesake.name}`, {
         hint: 'Choose another --suffix',
       })
+    }
     const keyOptions = await this.keyOptions(service, list.hosts, flags.timeout)
     const text = sshConfig(list.hosts, keyOptions, jump && jumpOptions(jump))
     if (file === undefined) return this.present(list, {text, rows: list.hosts, verbatim: true})
@@ -80,9 +81,11 @@ export default class SshConfig extends HostsCommand {
       if (keys.isErr()) return this.warning(`${name}: ${keys.error.message}`)
       if ('doubt' in keys.value) return this.warning(`${name}: ${keys.value.doubt}`)
       const known = knownHosts.update(keys.value)
-      if (known.isErr()) await this.warning(`${name}: ${known.error.message}`)
-      else if (known.value?.hasKey === true)
+      if (known.isErr()) {
+        await this.warning(`${name}: ${known.error.message}`)
+      } else if (known.value?.hasKey === true) {
         options.set(vmid, hostKeyOptions(known.value, await ssh.effectiveSettings({host: name})))
+      }
     }
 
     const limit = new NodeLimit()

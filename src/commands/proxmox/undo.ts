@@ -60,10 +60,11 @@ export default class Undo extends ResourceCommand {
    * @param id default: the latest change that was not reverted yet
    */
   private async findRecord(id: string | undefined): Promise<HistoryRecord> {
-    if (id !== undefined && !/^\d+$/.test(id))
+    if (id !== undefined && !/^\d+$/.test(id)) {
       this.fail('usage', `invalid ID "${id}"`, {
         hint: prose`Use a number from the first column of: ${homelab`proxmox history`}`,
       })
+    }
     const {endpoints} = await this.settings()
     this.#records = this.unwrap(readHistory(new HistoryStore(this.environment), endpoints, (text) => this.note(text)))
     const record =

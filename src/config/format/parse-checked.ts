@@ -97,8 +97,9 @@ export function readValues(
   const values: LocatedValue[] = []
   for (const document of documents) {
     const read = valuesIn(document, {exactNumbers}, several)
-    if (read.isErr())
+    if (read.isErr()) {
       return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
+    }
     for (const {at, value} of read.value) {
       const locateIn = (violation: Violation) =>
         locate({...violation, path: [...at, ...violation.path]}, document, lines, file)
@@ -148,17 +149,21 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
 
       if (ancestors.length > MAX_DEPTH) return report('is nested too deeply', 'use fewer levels')
       const target = isAlias(node) ? node.resolve(document) : node
-      if (target === undefined)
+      if (target === undefined) {
         return report('has an alias without an anchor', 'define &name before *name, or quote the text')
+      }
       if (ancestors.includes(target)) return report('has an alias inside its own anchor', 'remove the alias')
-      if (role === 'key' && !isScalar(target))
+      if (role === 'key' && !isScalar(target)) {
         return report('has a list or a map as a key', 'use a name, or quote the text')
+      }
       // Node throws if a path, an argument or a variable contains one.
-      if (isScalar(target) && String(target.value).includes('\0'))
+      if (isScalar(target) && String(target.value).includes('\0')) {
         return report('has a null character', 'remove it, or use single quotes to keep a backslash')
+      }
       const parent = ancestors.at(-1)
-      if (role === 'value' && isPair(parent) && isMergeKey(parent.key) && !isMergeable(target, document))
+      if (role === 'value' && isPair(parent) && isMergeKey(parent.key) && !isMergeable(target, document)) {
         return report('merges something that is not a map', 'use a map or an alias of a map after <<')
+      }
       return undefined
     },
   })

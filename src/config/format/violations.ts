@@ -23,11 +23,12 @@ export interface Vocabulary {
 /** Explains an issue of zod. Includes the value, which may be a secret, only with `quotesValues`. */
 export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Violation[] {
   const {path} = issue
-  if (issue.code === 'unrecognized_keys')
+  if (issue.code === 'unrecognized_keys') {
     return issue.keys.map((key) => ({
       path: [...path, key],
       ...(form.unknownKey?.(key, path) ?? unknownKey(key, path, form)),
     }))
+  }
 
   const value = valueAt(root, path)
   if (value === undefined) return [{path, message: 'is missing', remedy: 'add it'}]
@@ -57,8 +58,9 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
     case 'invalid_union': {
       // An alternative that accepts the type of the value explains the mistake best.
       const fitting = issue.errors.find((issues) => expectedForms(issues).length === 0)
-      if (fitting !== undefined)
+      if (fitting !== undefined) {
         return fitting.flatMap((inner) => violationsOf({...inner, path: [...path, ...inner.path]}, root, form))
+      }
       const forms = new Set(issue.errors.flatMap(expectedForms))
       return invalid(forms.size === 0 ? undefined : `write ${[...forms].join(' or ')}`)
     }

@@ -43,19 +43,21 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
   return disks.flatMap((disk) => {
     const fault = leftOutFault(guest, config, disk)
     const isRemembered = fault.paths?.some((path) => service?.droppedDisks.includes(path))
-    if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved)))
+    if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))) {
       return asDroppedOut(fault, guest.vmid, service !== undefined)
+    }
     return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
   })
 }
 
 function leftOutFault(guest: Guest, config: GuestConfig, {key, kind, volume}: DiskLine): Fault {
   // The next detached disk can get the same key, so the volume names this one.
-  if (kind === 'unused')
+  if (kind === 'unused') {
     return warning('disk-excluded', 'backups leave out detached disks', {
       advice: 'Attach it again if you need its data.',
       paths: [volume],
     })
+  }
   const remedy = includeDisks(guest, config, [key])
   return warning('disk-excluded', 'backups leave out disks whose backup option is off', {...remedy, paths: [key]})
 }
@@ -116,8 +118,9 @@ function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
   const missing = unsavedDisks(type, config, newest.saved)
   if (missing.length === 0) return []
   const fix = backUpNow(newest.storage)
-  if (savedDisks(type, newest.saved).length === 0)
+  if (savedDisks(type, newest.saved).length === 0) {
     return [problem('no-disks', 'the newest backup contains no disk', {fix})]
+  }
   const hasDroppedOut = (disk: DiskLine) => subject.backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))
   const report = missing.some(hasDroppedOut) ? problem : warning
   return [

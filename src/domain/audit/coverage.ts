@@ -57,10 +57,12 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (idleJob !== undefined) return [idleJobFault(idleJob, guest, facts)]
 
   const remedy = scheduleBackups(guest, facts)
-  if (recent.length > 0 || facts.nowMs - savedBeforeSleep(subject, facts) <= RECENT_MS)
+  if (recent.length > 0 || facts.nowMs - savedBeforeSleep(subject, facts) <= RECENT_MS) {
     return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
-  if (isNewGuest(subject, facts))
+  }
+  if (isNewGuest(subject, facts)) {
     return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
+  }
   return [problem('no-job', 'not in any backup job', remedy)]
 }
 
@@ -131,10 +133,11 @@ function idleJobOf(guest: Guest, jobs: readonly AuditedJob[]): AuditedJob | unde
 }
 
 function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
-  if (!job.enabled)
+  if (!job.enabled) {
     return problem('job-disabled', `job ${job.id} is disabled`, {
       fix: () => homelab`proxmox job set ${job.id} --enable`,
     })
+  }
   if (!isEverDue(job, facts)) {
     const reason = `the schedule "${job.schedule ?? ''}" of job ${job.id} has no future run`
     return problem('job-never-due', reason, {fix: () => homelab`proxmox job set ${job.id} --schedule 02:00`})
@@ -173,10 +176,12 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
   }
 
   const {content, enabled, nodes, shared} = storage
-  if (!enabled && !isAsleep(job, facts))
+  if (!enabled && !isAsleep(job, facts)) {
     return unusable('is disabled', () => homelab`proxmox storage enable ${job.storage}`)
-  if (!content.includes('backup'))
+  }
+  if (!content.includes('backup')) {
     return unusable('does not accept backups', () => homelab`proxmox storage set ${job.storage} --add-content backup`)
+  }
   if (nodes === undefined || nodes.includes(guest.node)) return undefined
   const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(
     (node) => !nodes.includes(node),

@@ -31,8 +31,9 @@ export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
 
   const reason = rest.join(':')
   if (reason !== '') return ok(guest === '' ? {code, reason} : {code, guest, reason})
-  if (guest === '' || rest.length > 0)
+  if (guest === '' || rest.length > 0) {
     return fail('usage', `cannot ignore "${text}"`, {hint: `Write ${code} or ${code}:GUEST`, details})
+  }
   return ok(guest === undefined ? {code} : {code, guest})
 }
 

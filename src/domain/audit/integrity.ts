@@ -67,11 +67,13 @@ function damageFault(newest: InspectedBackup, older: readonly Backup[], facts: A
   const {storage, unreadable, verified, volume} = newest
   const advice = `Check the disks of ${storage}.`
   const remedy = {advice, fix: backUpNow(storage), volume}
-  if (verified === false)
+  if (verified === false) {
     return problem('backup-damaged', `the newest backup on ${storage} failed verification`, remedy)
+  }
   if (unreadable !== undefined && !hasOtherKey(newest, facts)) {
-    if (!DAMAGE.test(unreadable.message))
+    if (!DAMAGE.test(unreadable.message)) {
       return warning('not-checked', unreadable.message.replace(newest.volume, `on ${storage}`))
+    }
     return problem('backup-damaged', `the newest backup on ${storage} is damaged: ${unreadable.message}`, remedy)
   }
 

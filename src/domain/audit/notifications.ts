@@ -34,8 +34,9 @@ function faultOf(job: BackupJob, node: string, setup: NotificationSetup | undefi
 
   // Before Proxmox VE 8.1, a job can only send its own mail.
   const hasSystem = setup.matchers.length > 0 || setup.targets.size > 0
-  if (job.notificationMode === notificationMode || (hasSystem && !usesLegacyMail(job)))
+  if (job.notificationMode === notificationMode || (hasSystem && !usesLegacyMail(job))) {
     return warning('no-notification', 'a failed backup would send no notification', {advice: ROUTE_ERRORS})
+  }
   const remedy = remedyOr('Add your email address to the job.')
   return warning('no-notification', `job ${job.id} sends its notifications by email, but has no recipient`, remedy)
 }

@@ -36,18 +36,20 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
     ({enabled, nextRunAt, node = guest.node, storage, vmids}) =>
       enabled && nextRunAt !== undefined && vmids !== undefined && node === guest.node && isSafe(storage, guest, facts),
   )
-  if (job !== undefined)
+  if (job !== undefined) {
     return {
       fix: (guests) => homelab`proxmox job set ${job.id} --add ${guests.join(',')}`,
       followUp: backUpNow(job.storage),
     }
+  }
 
   const storage = safeStorage([guest], facts)
-  if (storage === undefined)
+  if (storage === undefined) {
     return {
       advice:
         'Give the node a storage on another machine, such as a NAS or a Proxmox Backup Server, and create a job for it.',
     }
+  }
   // A job for all guests also covers those that are created later.
   const isAll = (guests: readonly string[]) =>
     facts.seesAllGuests && guests.length === facts.guests.filter(({template}) => !template).length

@@ -31,8 +31,9 @@ export function finishedBackupFaults(run: BackupTask, vmid: number): Fault[] {
   if (state !== 'done') return []
   const faults: Fault[] = []
   const errors = errorLines.filter((line) => !FREEZE_FAILURE.test(line))
-  if (errors.length > 0)
+  if (errors.length > 0) {
     faults.push(quoting(warning('backup-had-errors', 'the last backup finished, but logged errors'), run, errors))
+  }
   if (isUnfrozen) {
     const reason = 'the guest agent did not freeze the file systems, so the backup is like a disk after a power cut'
     const fault = warning('not-frozen', reason, {advice: 'Install and start the QEMU guest agent in the VM.'})

@@ -133,8 +133,9 @@ function failedBackup(
     ? unlock(guest)
     : {advice: 'Fix the cause first. A warning stays until a scheduled run succeeds.'}
   const reason = `the last run of job ${job.id} failed`
-  if (backupMs >= startOf(run))
+  if (backupMs >= startOf(run)) {
     return quoted(warning('backup-failed', `a current backup exists, but ${reason}`, remedy))
+  }
   const fix = failedStorage(run) === undefined ? backUpNow(job.storage) : undefined
   return quoted(problem('backup-failed', reason, {fix, ...remedy}))
 }
@@ -189,8 +190,9 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
     // Proxmox VE does not record when a job was created, so only a recent backup elsewhere makes this harmless.
     if (backupMs === 0 && elsewhere !== undefined && !isOverdue(context, timeOf(elsewhere), facts)) return pending
     const remedy = {advice: 'If the job is not new, check that the node is on at the scheduled time.', fix}
-    if (backupMs === 0)
+    if (backupMs === 0) {
       return problem('backup-missing', `job ${job.id} has made no backup on ${job.storage} yet`, remedy)
+    }
     const reason = `no run of job ${job.id} is on record, and ${job.storage} has no current backup`
     return problem('run-missed', reason, remedy)
   }
@@ -255,8 +257,9 @@ function hasStaleLock({lock, vmid}: Guest, {tasks}: NodeHistory): boolean {
 
 /** The API cannot unlock a container. */
 function unlock({type}: Guest): Pick<Fault, 'advice' | 'fix'> {
-  if (type === 'lxc')
+  if (type === 'lxc') {
     return {advice: prose`Run "${runOn('node')`pct unlock VMID`}" on the container's node.`, fix: undefined}
+  }
   return {
     advice: prose`The fix needs a password login as root@pam. Otherwise, run "${runOn('node')`qm unlock VMID`}" on the VM's node.`,
     fix: (guests) => homelab`proxmox vm unlock ${guests}`,

@@ -79,12 +79,14 @@ function locationFaults(storages: readonly string[], subject: GuestFacts, facts:
   const {guest} = subject
   if (storages.length === 0) return []
   const underlying = storages.map((storage) => cephMountOf(storage, facts)?.storage ?? storage)
-  if (!underlying.every((storage) => dependsOnNode(storage, guest.node, facts)))
+  if (!underlying.every((storage) => dependsOnNode(storage, guest.node, facts))) {
     return sameStorageFaults(storages, subject, facts)
+  }
   const names = storages.join(' and ')
   const remedy = scheduleBackups(guest, facts)
-  if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid))
+  if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid)) {
     return [problem('stored-in-itself', `runs the server of ${names}, which holds its only backups`, remedy)]
+  }
   return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
 }
 
@@ -132,10 +134,11 @@ function keyFaults(name: string, subject: GuestFacts, facts: AuditFacts): Fault[
   const firstLocked = backups.findIndex((backup) => hasOtherKey(backup, facts))
   const advice = `Find the earlier key, and keep it safe. It may still be in ${file}.old.`
   const lacksKey = 'a key that the storage no longer has'
-  if (firstLocked === 0)
+  if (firstLocked === 0) {
     faults.push(
       problem('key-mismatch', `the newest backup on ${name} needs ${lacksKey}`, {advice, fix: backUpNow(name)}),
     )
+  }
   if (firstLocked > 0) faults.push(warning('key-mismatch', `older backups on ${name} need ${lacksKey}`, {advice}))
   if (options['encryption-key'] !== undefined && options['master-pubkey'] === undefined) {
     faults.push(

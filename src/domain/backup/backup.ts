@@ -58,8 +58,9 @@ export function parseBackupVolume(volume: string): BackupName | undefined {
   const [, storage, rest] = /^([A-Za-z][\w.-]*):backup\/(\S+)$/.exec(volume) ?? []
   if (storage === undefined || rest === undefined) return undefined
   const server = /^(vm|ct)\/(\d+)\/\d{4}-\d\d-\d\dT[\d:]+Z$/.exec(rest)
-  if (server !== null)
+  if (server !== null) {
     return {storage, type: server[1] === 'vm' ? 'qemu' : 'lxc', vmid: Number(server[2]), server: true}
+  }
   const file = /^vzdump-(qemu|lxc|openvz)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\./.exec(rest)
   if (file === null) return {storage, server: false}
   return {storage, type: file[1] === 'qemu' ? 'qemu' : 'lxc', vmid: Number(file[2]), server: false}

@@ -80,9 +80,11 @@ function decideGroup<T extends Retained>(
     for (const backup of newestFirst) {
       const period = periodOf(rule, backup)
       if (decided.has(backup.item) || covered.has(period)) continue
-      if (chosen.has(period)) decided.set(backup.item, {mark: 'remove'})
-      else if (chosen.size >= desired) break
-      else {
+      if (chosen.has(period)) {
+        decided.set(backup.item, {mark: 'remove'})
+      } else if (chosen.size >= desired) {
+        break
+      } else {
         chosen.add(period)
         decided.set(backup.item, {mark: 'keep', rule})
       }
@@ -123,10 +125,13 @@ export function parseRetention(text: string): Result<Retention, Failure> {
   for (const {key, value} of splitPropertyString(text)) {
     const name = key?.trim() ?? ''
     const rule = KEEP_RULES.find((known) => name === `keep-${known}`)
-    if (name === 'keep-all' && (isTrueWord(value.trim()) || isFalseWord(value.trim())))
+    if (name === 'keep-all' && (isTrueWord(value.trim()) || isFalseWord(value.trim()))) {
       keep.all = isTrueWord(value.trim())
-    else if (rule !== undefined && /^\d{1,9}$/.test(value.trim())) keep[rule] = Number(value)
-    else return err(noRule(key === undefined ? value : `${name}=${value}`, text))
+    } else if (rule !== undefined && /^\d{1,9}$/.test(value.trim())) {
+      keep[rule] = Number(value)
+    } else {
+      return err(noRule(key === undefined ? value : `${name}=${value}`, text))
+    }
   }
 
   return checkRetention(keep, text)

@@ -26,8 +26,9 @@ const RAW_STREAMS: ReadonlySet<string> = new Set(['btrfs', 'dir', 'lvm', 'lvmthi
  */
 export function migrationRoute(clone: RemoteClone, resources: ClusterResources): CloneRoute | string | undefined {
   const {config, source, storage, target} = clone
-  if (cloneObstacle({source, config, target, linked: false, ...defined({storage})}, resources) === undefined)
+  if (cloneObstacle({source, config, target, linked: false, ...defined({storage})}, resources) === undefined) {
     return undefined
+  }
   const usable = resources.storages.filter((entry) => entry.available && holdsDisksOf(entry, source.type))
   const onSource = usable.filter(({node}) => node === source.node)
   const onTarget = usable.filter(({node}) => node === target)

@@ -32,8 +32,9 @@ export function checkContainerClone({password, setup}: ContainerChanges): Result
       hint: 'Leave it out, or use a template file or an image',
       details: {field},
     })
-  if (rootDisk !== undefined)
+  if (rootDisk !== undefined) {
     return wrong('rootfs', 'the root disk comes from the template; to grow it, use --disk-size')
+  }
   if (privileged !== undefined) return wrong('privileged', 'this depends on the files of the template')
   if (netless === true) return wrong('no-net', 'the NICs come from the template')
   const inside = 'the accounts come from the template'

@@ -47,7 +47,8 @@ function countUp(address: string, offset: number, gateways: readonly (string | u
   const hasBroadcast = first.family === 4 && first.prefixLength < 31
   if (hasBroadcast && !contains(first, addToIp(next, 1))) return refuse('the broadcast address')
   const text = next.value.toString()
-  if (gateways.some((gateway) => parseIp(gateway ?? '')?.value.toString() === text))
+  if (gateways.some((gateway) => parseIp(gateway ?? '')?.value.toString() === text)) {
     return refuse(`the address of the gateway, ${text}`)
+  }
   return ok(`${text}/${first.prefixLength}`)
 }

@@ -110,18 +110,21 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
   for (const [key, value] of Object.entries(plainOptions(options, creation))) {
     const wanted = readConfigValue(type, key, key === 'boot' ? withBootDevices(String(value), config) : value)
     const actual = readConfigValue(type, key, config[key] ?? DEFAULTS[type][key])
-    if (wanted !== undefined && !satisfies(type, key, wanted, actual))
+    if (wanted !== undefined && !satisfies(type, key, wanted, actual)) {
       differences.push({key, requested: wanted, ...defined({actual})})
+    }
   }
 
   const variables = variablesToSet(options, config)
   if (variables.length > 0) differences.push({key: 'env', requested: variables.join(', ')})
 
-  for (const disk of unmatched(disks, diskKeys, (spec, key) => isDisk(type, spec, key, String(config[key]))))
+  for (const disk of unmatched(disks, diskKeys, (spec, key) => isDisk(type, spec, key, String(config[key])))) {
     differences.push({key: 'disk', requested: diskText(disk)})
+  }
   const netKeys = keys.filter((key) => /^net\d+$/.test(key))
-  for (const net of unmatched(nets, netKeys, (spec, key) => isNic(type, spec, key, String(config[key]))))
+  for (const net of unmatched(nets, netKeys, (spec, key) => isNic(type, spec, key, String(config[key])))) {
     differences.push({key: 'net', requested: formatPropertyString(net)})
+  }
   return differences
 }
 

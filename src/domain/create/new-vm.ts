@@ -69,8 +69,9 @@ function requestedDisks({creation, hardware, source}: StorageQuestion): DiskSpec
       ? ([['iothread', '1']] as const)
       : []),
   ])
-  if (source.kind === 'image')
+  if (source.kind === 'image') {
     return [{source: {kind: 'import', from: source.from}, options: usual, ...hardware.imageDisk}, ...disks]
+  }
   if (disks.length > 0 || diskless === true) return [...disks]
   return [
     {source: {kind: 'new', sizeBytes: creation.diskBytes ?? hardwareDefaults(hardware).diskBytes}, options: usual},

@@ -73,8 +73,9 @@ export function withRepeatHint(failed: Failure): Failure {
 
 /** Tells the user how to start over with a guest whose first boot has failed. */
 export function recreateHint({type, vmid}: GuestOnNode): Prose {
-  if (type === 'lxc')
+  if (type === 'lxc') {
     return prose`The script runs only once, so delete the container before you try again: ${homelab`proxmox lxc delete ${vmid} --force`}`
+  }
   return prose`cloud-init runs only once, so delete the VM before you try again: ${homelab`proxmox vm delete ${vmid} --force`}`
 }
 
@@ -89,12 +90,14 @@ export function checkUserDataResumable(
       hint,
       details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
     })
-  if (firstBoot === 'failed' && guest.type === 'lxc')
+  if (firstBoot === 'failed' && guest.type === 'lxc') {
     return refuse('its script failed', sentences(scriptLogHint(guest), recreateHint(guest)))
+  }
   if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
   if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
-  if (firstBoot !== undefined && !hasUserData)
+  if (firstBoot !== undefined && !hasUserData) {
     return refuse('it was created with --user-data', 'Add the same --user-data')
+  }
   return ok()
 }
 

@@ -105,8 +105,9 @@ function changedNics(
   const requested = [...nets]
   if (!nets.some((net) => net.get('slot') === 'net0')) {
     const hasNic = config['net0'] !== undefined
-    if (firstNic !== undefined && !hasNic)
+    if (firstNic !== undefined && !hasNic) {
       return fail('usage', 'the template has no NIC for --vlan, --mac or --nic-model', {hint: 'Add one: --net BRIDGE'})
+    }
     if (hasNic && (firstNic !== undefined || bridge !== undefined)) requested.unshift(new Map([['slot', 'net0']]))
   }
 

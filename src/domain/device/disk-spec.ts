@@ -103,8 +103,9 @@ export const BUS_SLOTS = dictionary<number>({ide: 4, sata: 6, scsi: 31, virtio: 
 export function parseDiskSpec(text: string, type: GuestType): Result<DiskSpec, Failure> {
   const what = `disk "${text}"`
   const [first, ...rest] = splitPropertyString(text)
-  if (first === undefined || (first.key !== undefined && first.key !== 'file' && first.key !== 'volume'))
+  if (first === undefined || (first.key !== undefined && first.key !== 'file' && first.key !== 'volume')) {
     return fail('usage', `${what}: missing storage or size`, {hint: FORMS})
+  }
   const own = (keys: readonly string[]): PropertyPart | undefined =>
     rest.find(({key}) => key !== undefined && keys.includes(key))
   const place = type === 'qemu' ? own(['slot', 'bus']) : undefined
@@ -227,8 +228,9 @@ export function withDiskOptions(
   return readOptions(parts, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
     const unsupported = slot === 'rootfs' ? ['backup', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
     const option = unsupported?.find((name) => options.has(name))
-    if (option !== undefined)
+    if (option !== undefined) {
       return fail('usage', `${slot} has no option "${option}"`, {hint: 'Leave it out', details: {option}})
+    }
     return ok(formatPropertyString(new Map([...parsePropertyString(current), ...options])))
   })
 }

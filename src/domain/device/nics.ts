@@ -53,7 +53,9 @@ export function netOptions(type: GuestType, value: string): Map<string, string> 
     if (type === 'qemu' && (NIC_MODELS as readonly string[]).includes(name)) {
       options.set('model', name)
       if (key !== undefined) options.set('macaddr', text)
-    } else options.set(key ?? '', text)
+    } else {
+      options.set(key ?? '', text)
+    }
   }
 
   return options

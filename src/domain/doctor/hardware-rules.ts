@@ -61,7 +61,7 @@ const FULL = 0.95
 export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Diagnosis[] {
   return pools.flatMap(({health = 'ONLINE', metadataBytes = 0, metadataUsedBytes = 0, name, node}): Diagnosis[] => {
     const subject = `pool ${name} on ${node}`
-    if (health !== 'ONLINE')
+    if (health !== 'ONLINE') {
       return [
         {
           code: health === 'DEGRADED' ? 'pool-degraded' : 'pool-failed',
@@ -75,6 +75,7 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
           fix: onNode(`zpool status ${shellWord(name)}`, node),
         },
       ]
+    }
     const share = metadataBytes === 0 ? 0 : metadataUsedBytes / metadataBytes
     if (share < ALMOST_FULL) return []
     return [

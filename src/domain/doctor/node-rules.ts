@@ -45,7 +45,7 @@ export function nodeFindings(
       .sort((a, b) => a.vmid - b.vmid)
       .map(nameOf)
     const evidence = own.length === 0 ? 'no guests on it' : `guests on it: ${own.join(', ')}`
-    if (status === 'offline')
+    if (status === 'offline') {
       return [
         {
           code: 'node-offline',
@@ -56,6 +56,7 @@ export function nodeFindings(
           fix: homelab`proxmox node wake ${node}`,
         },
       ]
+    }
     const reason = silent.get(node)
     return reason === undefined
       ? []
@@ -84,7 +85,7 @@ export function quorumFindings(
   const {all, left} = keepsQuorum(members, '', votes, device)
   const evidence = `${left} of ${all} votes, ${Math.floor(all / 2) + 1} needed`
   const wake = off[0] === undefined ? {} : {fix: homelab`proxmox node wake ${off[0]}`}
-  if (!cluster.quorate)
+  if (!cluster.quorate) {
     return [
       {
         code: 'quorum-lost',
@@ -95,6 +96,7 @@ export function quorumFindings(
         ...wake,
       },
     ]
+  }
   const found: Diagnosis[] = []
   if (device?.connected === false) {
     const host = device.host?.replace(/:\d+$/, '')
@@ -111,7 +113,7 @@ export function quorumFindings(
   }
 
   const vital = members.filter(({node, online}) => online && !keepsQuorum(members, node, votes, device).keeps)
-  if (vital.length > 0)
+  if (vital.length > 0) {
     found.push({
       code: 'quorum-at-risk',
       severity: off.length > 0 ? 'warning' : 'notice',
@@ -121,6 +123,7 @@ export function quorumFindings(
       evidence: members.length === 2 && device === undefined ? `${evidence}; a quorum device adds a vote` : evidence,
       ...wake,
     })
+  }
   return found
 }
 
@@ -147,7 +150,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
   if (right === undefined) return []
   const evidence = clocks.map(({node, offset}) => `${node} ${offset > 0 ? '+' : ''}${offset} s`).join(', ')
   const wrong = clocks.filter((clock) => !clocksAgree(clock, right))
-  if (wrong.length > 0)
+  if (wrong.length > 0) {
     return wrong.map(({node, offset}) => ({
       code: 'clock-wrong',
       severity: 'warning',
@@ -156,6 +159,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
       evidence,
       fix: chronyRestartCommand(node),
     }))
+  }
   if ((Math.abs(right.offset) - right.uncertainty) * 1000 <= CLOCK_TOLERANCE_MS) return []
   // If several nodes agree, their time is taken as correct.
   return clocks.length === 1

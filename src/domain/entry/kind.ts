@@ -187,13 +187,15 @@ function readField(value: unknown, type: FieldType): unknown {
     case 'list':
     case 'texts':
       // Some values are sent as text, but returned as an object.
-      if (Array.isArray(value))
+      if (Array.isArray(value)) {
         return value.map((item) =>
           typeof item === 'object' && item !== null ? formatPropertyString(Object.entries(item)) : String(item),
         )
+      }
       // The errors of a firewall rule are an object with a message for each parameter.
-      if (typeof value === 'object' && value !== null)
+      if (typeof value === 'object' && value !== null) {
         return Object.entries(value).map(([key, text]) => `${key}: ${String(text).trim()}`)
+      }
       if (value === undefined) return undefined
       return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : []
     case 'number':

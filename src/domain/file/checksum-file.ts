@@ -43,8 +43,9 @@ export function checksumIn(
 
 function readLine(line: string): Line | undefined {
   const [, algorithm, bsdName, bsdDigest] = /^([A-Za-z]+\d*) \((.+)\) = ([\dA-Fa-f]+)$/.exec(line) ?? []
-  if (algorithm !== undefined && bsdName !== undefined && bsdDigest !== undefined)
+  if (algorithm !== undefined && bsdName !== undefined && bsdDigest !== undefined) {
     return {algorithm: algorithm.toLowerCase(), name: bsdName, digest: bsdDigest}
+  }
   const [, digest, name] = /^([\dA-Fa-f]{32,128})(?:\s+\*?(\S.*))?$/.exec(line.trim()) ?? []
   return digest === undefined ? undefined : {digest, ...(name !== undefined && {name})}
 }

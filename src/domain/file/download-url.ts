@@ -9,12 +9,14 @@ export type Compression = (typeof COMPRESSIONS)[number]
 /** Parses a download URL. Fails with `usage` if the URL is invalid or contains a password. */
 export function readDownloadUrl(text: string): Result<URL, Failure> {
   const bad = (why: string, hint: string): Result<never, Failure> => fail('usage', why, {hint, details: {field: 'url'}})
-  if (!/^https?:\/\//i.test(text) || !URL.canParse(text))
+  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) {
     return bad(`invalid address "${text}"`, 'Use https://HOST/PATH/FILE')
+  }
   const url = new URL(text)
   // The URL is written to task logs that others may read.
-  if (url.username !== '' || url.password !== '')
+  if (url.username !== '' || url.password !== '') {
     return bad('invalid address: it contains a password', 'Download the file yourself, and upload it')
+  }
   return ok(url)
 }
 

@@ -189,10 +189,11 @@ function wishesFor(
 ): Result<AddressFilter[], Failure> {
   const {flag, gatewayFlag} = FAMILIES[family]
   return Result.combine(texts.map((text) => readRequest(family, text))).andThen((requests) => {
-    if (new Set(requests.map(({nic}) => nic)).size < requests.length)
+    if (new Set(requests.map(({nic}) => nic)).size < requests.length) {
       return fail('usage', `${flag} names the same network card twice`, {
         hint: `Add the network card: ${flag} net1=…`,
       })
+    }
     if (gateway === undefined) return ok(requests)
     const [first, second] = requests
     if (second !== undefined || first?.gateway !== undefined) {
@@ -214,8 +215,9 @@ function readRequest(family: IpFamily, text: string): Result<AddressFilter, Fail
   const unknown = [...parts.keys()].find((name) => name !== key && name !== 'gw' && name !== gatewayKey)
   const hint = `Use an address with prefix, e.g. ${example}, or ${words.join(' or ')}; for another NIC net1=…, with a gateway …,gw=ADDRESS`
   if (unknown !== undefined || address === undefined || Number(nic ?? 0) > 31) return err(wrong(flag, text, hint))
-  if (!(words as readonly string[]).includes(address) && interfaceOf(address)?.family !== family)
+  if (!(words as readonly string[]).includes(address) && interfaceOf(address)?.family !== family) {
     return err(wrong(flag, text, hint))
+  }
   return ok({nic: Number(nic ?? 0), address, ...(gateway !== undefined && {gateway})})
 }
 
@@ -236,7 +238,7 @@ function applyRequest(
   }
 
   const gateway = parseIp(request.gateway)
-  if (gateway?.family !== family)
+  if (gateway?.family !== family) {
     return err(
       wrong(
         gatewayFlag,
@@ -244,6 +246,7 @@ function applyRequest(
         `Use an IPv${family} address without prefix: ${example.replace(/5\/\d+$/, '1')}`,
       ),
     )
+  }
   if (own === undefined) {
     return fail('usage', `the gateway ${request.gateway} needs a static address`, {
       hint: `Give the address too: ${flag} ${example}`,
@@ -251,8 +254,9 @@ function applyRequest(
     })
   }
 
-  if (own.value.toString() === gateway.value.toString())
+  if (own.value.toString() === gateway.value.toString()) {
     return err(wrong(gatewayFlag, request.gateway, 'This is the address of the guest; use that of the router'))
+  }
   parts.set(gatewayKey, request.gateway)
   return ok(parts)
 }

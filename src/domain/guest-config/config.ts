@@ -98,8 +98,9 @@ function wireMemory(key: string, text: string): Result<string, Failure> {
 /** True if two values mean the same: the order of tags, and of the parts of a property string, does not matter. */
 export function sameConfigValue(key: string, a: ConfigValue | undefined, b: ConfigValue | undefined): boolean {
   if (a === b) return true
-  if (typeof a !== 'string' || typeof b !== 'string')
+  if (typeof a !== 'string' || typeof b !== 'string') {
     return a !== undefined && b !== undefined && String(a) === String(b)
+  }
   if (key === 'env') return sorted(splitVariables(a)) === sorted(splitVariables(b))
   if (key === 'tags') return sorted(parseTags(a)) === sorted(parseTags(b))
   if (key === 'description' || key === 'sshkeys') return a.trimEnd() === b.trimEnd()

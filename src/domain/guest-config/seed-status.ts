@@ -119,8 +119,9 @@ function lastStatus(text: string): SeedStatus | undefined {
 function errorsOf(status: SeedStatus | undefined, details: string): string[] | undefined {
   if (status === undefined || status === 'running') return undefined
   if (status === 'done') return []
-  if (status === 'cleanup-failed')
+  if (status === 'cleanup-failed') {
     return [`cannot remove the machine ID and the SSH host keys${details === '' ? '' : `: ${details}`}`]
+  }
   const errors = cloudInitErrors(details) ?? []
   return errors.length > 0 ? errors : ['a script or module reported an error']
 }

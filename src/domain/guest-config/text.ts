@@ -41,8 +41,9 @@ export function parseConfigText(text: string): Result<Readonly<Record<string, st
 
     if (line.startsWith('#') || line.trim() === '') continue
     const [, key, value] = LINE.exec(line) ?? []
-    if (key === undefined)
+    if (key === undefined) {
       return err(wrongLine(index, 'is not "key: value"', 'Indent the lines of a long value by two spaces'))
+    }
     if (key === 'env') {
       return err(wrongLine(index, 'sets variables', 'Remove the line, and use "lxc set" with --env'))
     }

@@ -47,10 +47,11 @@ function accountsIn(entry: unknown): Settings[] {
 export function withLoginUser(file: UserData, requested: string | undefined): Result<UserData, Failure> {
   const accounts = file.format === 'other' ? undefined : accountsOf(file.settings())
   const defaultName = nameOf(accounts?.defaultUser)
-  if (requested !== undefined && defaultName !== undefined && requested !== defaultName)
+  if (requested !== undefined && defaultName !== undefined && requested !== defaultName) {
     return fail('usage', '--user differs from the name in "user" or "system_info" of --user-data', {
       hint: 'Omit one of them',
     })
+  }
   const listedName = accounts && nameOf(listedLogin(accounts, file.text.reveal()))
   return ok({...file, loginUser: requested ?? defaultName ?? listedName})
 }

@@ -11,8 +11,9 @@ const EDITS_HOSTS = /^(?!\s*#).*(?:(?:path["']?:|>)[ "']*|\b(?:sed|tee|cp|mv)\b.
 export function userDataWarnings({isTemplate, userData}: SeedRequest): string[] {
   if (userData === undefined || userData.format === 'other') return []
   const warnings = [...accountWarnings(userData), ...rebootWarnings(userData)]
-  if (isTemplate && setsHostname(userData.settings()))
+  if (isTemplate && setsHostname(userData.settings())) {
     warnings.push('the hostname applies only to the build, because each clone gets the name of its VM')
+  }
   return warnings.map((warning) => `--user-data: ${warning}`)
 }
 

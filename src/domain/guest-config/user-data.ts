@@ -72,10 +72,12 @@ async function detectFormat(text: string, source: string): Promise<Result<UserDa
     return invalid(problem, 'Check the indentation and the quotes. The file must consist of keys, such as packages:')
   }
 
-  if (CLOUD_CONFIG_KEY.test(text))
+  if (CLOUD_CONFIG_KEY.test(text)) {
     return invalid('has no header, so cloud-init would ignore it', 'Make #cloud-config its first line')
-  if (source.endsWith('.sh'))
+  }
+  if (source.endsWith('.sh')) {
     return invalid('has no header, so cloud-init would ignore it', 'Make #!/bin/sh its first line')
+  }
   return ok('other')
 }
 

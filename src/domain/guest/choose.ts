@@ -105,12 +105,15 @@ function repeatsRepetition(pattern: string): boolean {
     const repeats = part === '*' || part === '+' || /^\{\d/.test(part)
     if (repeats && closed) return true
     closed = false
-    if (part === '(') groups.push(false)
-    else if (part === ')') {
+    if (part === '(') {
+      groups.push(false)
+    } else if (part === ')') {
       closed = groups.pop() === true
       // A repetition or alternative in this group also counts for the enclosing group.
       if (closed && groups.length > 0) groups[groups.length - 1] = true
-    } else if ((repeats || part === '|') && groups.length > 0) groups[groups.length - 1] = true
+    } else if ((repeats || part === '|') && groups.length > 0) {
+      groups[groups.length - 1] = true
+    }
   }
 
   return false
@@ -133,8 +136,9 @@ function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, 
     }
 
     const choices = CHOICES[key]
-    if (choices !== undefined && !choices.some((choice) => pattern.test(choice)))
+    if (choices !== undefined && !choices.some((choice) => pattern.test(choice))) {
       return refuse(term, `unknown ${key} "${desired}"`, `${key} is one of: ${choices.join(', ')}`)
+    }
     const format = operator === '~' || desired === '' ? undefined : FORMATS[key]
     if (format !== undefined && !format.test(desired)) {
       const example =
@@ -151,8 +155,9 @@ function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, 
 /** Parses a range of VMIDs such as `100-199`, which includes both ends. */
 function parseRange(term: string, operator: string, range: string): Result<Selector, Failure> {
   const [first = 0, last = 0] = range.split('-').map(Number)
-  if (Math.max(first, LOWEST_VMID) > last)
+  if (Math.max(first, LOWEST_VMID) > last) {
     return refuse(term, `the range ${range} contains no VMID`, 'Write the lower VMID first, e.g. 100-199')
+  }
   const isInside: Selector = ({vmid}) => vmid >= first && vmid <= last
   return ok(operator === '!=' ? (guest) => !isInside(guest) : isInside)
 }
@@ -160,8 +165,9 @@ function parseRange(term: string, operator: string, range: string): Result<Selec
 function parseRegex(term: string, source: string): Result<RegExp, Failure> {
   const compiled = Result.fromThrowable(() => new RegExp(source))()
   if (compiled.isErr()) return refuse(term, `"${source}" is not a regular expression`)
-  if (repeatsRepetition(source))
+  if (repeatsRepetition(source)) {
     return refuse(term, 'a repeated group must not contain a repetition or an alternative, because matching could hang')
+  }
   return ok(compiled.value)
 }
 
@@ -216,8 +222,9 @@ export function checkExcludedNodes(
     const excluded = /^node!=([a-z\d*-]+)$/i.exec(term.trim())?.[1]
     if (excluded === undefined) continue
     const pattern = wildcardPattern('node', excluded)
-    if (!names.some((name) => pattern.test(name)))
+    if (!names.some((name) => pattern.test(name))) {
       return refuse(term, `unknown node "${excluded}"`, `Nodes: ${names.join(', ')}`)
+    }
   }
 
   return ok()

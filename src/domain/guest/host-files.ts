@@ -33,8 +33,9 @@ function variablesByHost(hosts: readonly Host[]): object {
 
 function groups(hosts: readonly Host[], members: (names: readonly string[]) => object): object {
   const namesByGroup = new Map<string, string[]>()
-  for (const host of hosts)
+  for (const host of hosts) {
     for (const group of groupsOf(host)) namesByGroup.set(group, [...(namesByGroup.get(group) ?? []), host.name])
+  }
   const sorted = [...namesByGroup].sort(([a], [b]) => (a < b ? -1 : 1))
   return Object.fromEntries(sorted.map(([group, names]) => [group, {hosts: members(names)}]))
 }

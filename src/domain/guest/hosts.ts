@@ -45,8 +45,9 @@ export const isUserName = (text: string): boolean => /^\w[\w.@-]{0,63}$/.test(te
 export function hostNames(guests: readonly Guest[], nodes: readonly string[]): Map<number, string> {
   const names = guests.map(({name}) => usableName(name))
   const uses = new Map<string | undefined, number>()
-  for (const name of [...names, ...RESERVED, ...nodes.map((node) => node.toLowerCase())])
+  for (const name of [...names, ...RESERVED, ...nodes.map((node) => node.toLowerCase())]) {
     uses.set(name, (uses.get(name) ?? 0) + 1)
+  }
   return new Map(
     guests.map(({vmid}, index) => {
       const name = names[index]

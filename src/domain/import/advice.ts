@@ -32,17 +32,20 @@ function explain({key, type, value}: ImporterWarning): Prose {
 /** Explains the warnings of the importer, and everything else in which the new VM differs from its source. */
 export function importWarnings(vm: SourceVm, {disks}: PlannedDevices): Prose[] {
   const warnings = vm.warnings.map((warning) => explain(warning))
-  for (const setting of vm.ignored)
+  for (const setting of vm.ignored) {
     warnings.push(
       `ignoring the setting ${setting}, which is unknown, invalid or unsafe. If you need it, set it after the import`,
     )
+  }
   for (const {sizeBytes, slot, sourceSlot} of disks) {
-    if (sizeBytes === undefined)
+    if (sizeBytes === undefined) {
       warnings.push(`the size of ${slot} is unknown. Check the free space of its storage yourself`)
-    if (slot !== sourceSlot)
+    }
+    if (slot !== sourceSlot) {
       warnings.push(`${sourceSlot} becomes ${slot}, because Windows with UEFI boots from SATA without extra drivers`)
-    else if (isWindows(vm) && slot.startsWith('scsi'))
+    } else if (isWindows(vm) && slot.startsWith('scsi')) {
       warnings.push(`Windows may lack a driver for the SCSI controller of ${slot}. If so, attach the disk to SATA`)
+    }
   }
 
   // A line break from the source could forge further lines of the plan.

@@ -60,10 +60,12 @@ function bySlot(flag: string, example: string, values: readonly string[]): Resul
   for (const value of values) {
     const [, slot, rest] = /^((?:ide|net|sata|scsi|virtio)\d+)=(.+)$/.exec(value) ?? []
     const details: FailureDetails = {field: flag, value}
-    if (slot === undefined || rest === undefined)
+    if (slot === undefined || rest === undefined) {
       return fail('usage', `invalid value for ${flag}: "${value}"`, {hint: `Use e.g. ${flag} ${example}`, details})
-    if (pairs.some(([other]) => other === slot))
+    }
+    if (pairs.some(([other]) => other === slot)) {
       return fail('usage', `${flag} is given twice for ${slot}`, {hint: 'Remove one of them', details})
+    }
     pairs.push([slot, rest])
   }
 

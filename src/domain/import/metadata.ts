@@ -83,8 +83,9 @@ export function readSourceVm(source: ImportSource, metadata: ImportMetadata): Re
   const order = /^order=(.+)$/.exec(metadata.options.get('boot') ?? '')?.[1]?.split(';') ?? []
   // An OVF slot does not include the controller, so one disk can replace another. Only the boot order still has both.
   const shared = listed.find(({slot}) => order.indexOf(slot) !== order.lastIndexOf(slot))
-  if (shared !== undefined)
+  if (shared !== undefined) {
     return err(cannotImport(source, `the importer puts two disks on ${shared.slot} and drops one`))
+  }
   if (listed.length === 0) return err(cannotImport(source, 'the importer found none of its disks'))
   return Result.combine([
     Result.combine(bySlot(listed).map((disk) => readDisk(source, disk, options))),
@@ -111,21 +112,25 @@ function readDisk(
   options: SourceVm['options'],
 ): Result<SourceDisk, Failure> {
   const {slot, volume = ''} = disk
-  if (!isDriveSlot(slot) || options[slot] !== undefined)
+  if (!isDriveSlot(slot) || options[slot] !== undefined) {
     return err(cannotImport(source, `the disk slot "${slot}" is invalid or in use`))
+  }
   const folder = {esxi: `${source.storage}:`, ova: `${source.volume}/`, ovf: `${source.storage}:import/`}[source.kind]
-  if (!volume.startsWith(folder) || volume.split(/[:/]/).includes('..'))
+  if (!volume.startsWith(folder) || volume.split(/[:/]/).includes('..')) {
     return err(cannotImport(source, `its disk "${volume}" is outside of the source`))
+  }
   // A comma would end `import-from` and start another option of the disk.
-  if (/[,\p{Cc}]/u.test(volume))
+  if (/[,\p{Cc}]/u.test(volume)) {
     return err(cannotImport(source, `the path of its disk "${volume}" contains a comma or a control character`))
+  }
   return ok({...disk, volume})
 }
 
 function readNic(source: ImportSource, {mac, model, slot}: ImportMetadata['nics'][number]): Result<SourceNic, Failure> {
   if (!/^net(?:[12]?\d|3[01])$/.test(slot)) return err(cannotImport(source, `the NIC slot "${slot}" is invalid`))
-  if (mac !== undefined && !isNicAddress(mac))
+  if (mac !== undefined && !isNicAddress(mac)) {
     return err(cannotImport(source, `the MAC address "${mac}" of ${slot} is invalid`))
+  }
   // The importer passes on models that only VMware has, such as `vlance`. Every OS has a driver for e1000.
   const known = NIC_MODELS.find((name) => name === model?.toLowerCase()) ?? 'e1000'
   return ok({slot, model: known, ...(mac !== undefined && {mac: mac.toUpperCase()})})

@@ -155,11 +155,12 @@ export function optionText(key: string, value: unknown): string | undefined {
     return DEFAULTS[key] === undefined ? undefined : '0'
   }
 
-  if (typeof value === 'object')
+  if (typeof value === 'object') {
     return Object.entries(value)
       .map(([name, part]) => `${name}=${String(part)}`)
       .sort()
       .join(',')
+  }
   const text = String(value)
   if (key === 'prune-backups' || key === 'fleecing') return text.split(',').sort().join(',')
   if (!LISTS.has(key)) return text

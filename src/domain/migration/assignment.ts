@@ -88,7 +88,9 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
     if (node !== undefined) {
       board.arrive(unit, node)
       places.set(unit, node)
-    } else if (!placeByDisplacing(board, unit, places)) dropped.push(unit)
+    } else if (!placeByDisplacing(board, unit, places)) {
+      dropped.push(unit)
+    }
   }
 
   for (const [unit, node] of places) board.undoArrive(unit, node)

@@ -55,8 +55,9 @@ export function memoryObstacle(
 ): string | undefined {
   if (bytes === 0) return undefined
   const targetNode = nodes.find((entry) => entry.node === node)
-  if (targetNode?.memoryBytes === undefined || targetNode.memoryUsedBytes === undefined)
+  if (targetNode?.memoryBytes === undefined || targetNode.memoryUsedBytes === undefined) {
     return `the memory of ${node} is unknown`
+  }
   const left = targetNode.memoryBytes * policy.memoryCeiling - targetNode.memoryUsedBytes - coming
   return left >= bytes ? undefined : `${node}: ${memoryShortage(left, bytes, policy)}`
 }

@@ -103,13 +103,15 @@ export function planMoves(facts: PlacementFacts, options: MoveOptions): MovePlan
     const unit = board.unit(guests, stays)
     const anchor = board.anchor(unit)
     const lost = anchor ?? (unit.out.every((reason) => reason !== undefined) ? 'no node can take it' : undefined)
-    if (lost === undefined) units.push(unit)
-    else
+    if (lost === undefined) {
+      units.push(unit)
+    } else {
       blocked.push(
         ...unit.guests.map((guest) =>
           blockedGuest(guest, lost, anchor === undefined ? rejections(board, unit) : undefined),
         ),
       )
+    }
   }
 
   const assigned = assignUnits(board, units, budget)
@@ -124,12 +126,13 @@ export function planMoves(facts: PlacementFacts, options: MoveOptions): MovePlan
 
   // All moves may run at the same time.
   const peak = board.nodes.map((_, node) => board.load(node))
-  for (const unit of assigned.dropped)
+  for (const unit of assigned.dropped) {
     blocked.push(
       ...unit.guests.map((guest) =>
         blockedGuest(guest, 'no node has enough memory for it and the others', rejections(board, unit)),
       ),
     )
+  }
   for (const [unit, node] of assigned.places) board.settle(unit, node)
   blocked.sort((a, b) => a.vmid - b.vmid)
   const held = new Map(facts.guests.map((guest) => [guest.vmid, shutdownObstacle(guest)]))

@@ -85,7 +85,9 @@ export function planReturn(
     if (anchor === undefined) {
       arrivals.push({unit, node})
       for (const member of guests) going.set(member.vmid, home)
-    } else blocked.push(...guests.map((member) => blockedGuest(member, anchor)))
+    } else {
+      blocked.push(...guests.map((member) => blockedGuest(member, anchor)))
+    }
   }
 
   const {peak, steps, stuck} = sequenceMoves(board, arrivals, budget)

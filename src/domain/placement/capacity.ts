@@ -59,8 +59,9 @@ export class ClusterCapacity {
     this.#room = nodes.map(() => new Map())
     for (const {node, storage, totalBytes, usedBytes} of facts.storages) {
       const at = this.#number.get(node)
-      if (at !== undefined && totalBytes !== undefined && usedBytes !== undefined)
+      if (at !== undefined && totalBytes !== undefined && usedBytes !== undefined) {
         this.#room[at]?.set(storage, totalBytes - usedBytes)
+      }
     }
 
     this.#negatives = facts.rules.resourceAffinities.filter(({affinity}) => affinity === 'negative')
@@ -124,8 +125,9 @@ export class ClusterCapacity {
     const homes = [...new Set(stays.map(({node}) => node))].sort(naturalOrder)
     const out = this.nodes.map((node) => {
       if (clash !== undefined) return `HA rule ${this.#negatives[clash]?.name} separates these guests`
-      if (homes.length > 0 && !homes.includes(node))
+      if (homes.length > 0 && !homes.includes(node)) {
         return `HA keeps it together with ${stays.map((guest) => guestLabel(guest)).join(', ')} on ${homes.join(', ')}`
+      }
       for (const guest of sorted) {
         const obstacle = reachObstacle(guest, node, this.index, this.policy, this.leaving)
         if (obstacle !== undefined) return sorted.length === 1 ? obstacle : `${guestLabel(guest)}: ${obstacle}`
@@ -138,9 +140,11 @@ export class ClusterCapacity {
       memoryBytes: sorted.reduce((sum, guest) => sum + runningMemory(guest), 0),
       copies: this.nodes.map((node) => {
         const bytes = new Map<string, number>()
-        for (const guest of sorted)
-          for (const disk of copiedDisks(guest, node, this.index, this.policy))
+        for (const guest of sorted) {
+          for (const disk of copiedDisks(guest, node, this.index, this.policy)) {
             bytes.set(disk.to, (bytes.get(disk.to) ?? 0) + disk.bytes)
+          }
+        }
         return bytes
       }),
       apart,
@@ -152,8 +156,9 @@ export class ClusterCapacity {
   anchor({guests}: MoveUnit): string | undefined {
     for (const guest of guests) {
       const anchor = migrationBlocker(guest, this.index, this.policy)
-      if (anchor !== undefined)
+      if (anchor !== undefined) {
         return guests.length === 1 ? anchor : `HA keeps it together with ${guestLabel(guest)}: ${anchor}`
+      }
     }
 
     return undefined
@@ -197,15 +202,17 @@ export class ClusterCapacity {
   /** Starts a move: until `settle`, the unit uses memory on both nodes. */
   arrive(unit: MoveUnit, node: number): void {
     this.#count(unit, node, 1)
-    for (const [storage, bytes] of unit.copies[node] ?? [])
+    for (const [storage, bytes] of unit.copies[node] ?? []) {
       this.#room[node]?.set(storage, this.#free(node, storage) - bytes)
+    }
   }
 
   /** Undoes `arrive`. */
   undoArrive(unit: MoveUnit, node: number): void {
     this.#count(unit, node, -1)
-    for (const [storage, bytes] of unit.copies[node] ?? [])
+    for (const [storage, bytes] of unit.copies[node] ?? []) {
       this.#room[node]?.set(storage, this.#free(node, storage) + bytes)
+    }
   }
 
   /** Completes a move: the guests have left their old node. */

@@ -31,8 +31,9 @@ export function strandingRisk(
   const hidden = unshared.filter((disk) => !facts.storages.some(({storage}) => storage === disk.storage))
   for (const disk of unshared) {
     const withoutReplica = targets.filter((node) => !isReplicated(guest, disk, index, node))
-    if (withoutReplica.length > 0 && !hidden.includes(disk))
+    if (withoutReplica.length > 0 && !hidden.includes(disk)) {
       return ok(`${disk.key} is on local storage ${disk.storage} and is not replicated to ${withoutReplica.join(', ')}`)
+    }
   }
 
   const [unknown] = hidden

@@ -28,12 +28,16 @@ export function guestNeeds(
   const pins: string[] = []
   for (const key of Object.keys(config).sort()) {
     const value = String(config[key] ?? '')
-    if (isDiskKey(type, key)) readVolume(type, key, value, disks, pins)
-    else if (/^net\d+$/.test(key)) {
+    if (isDiskKey(type, key)) {
+      readVolume(type, key, value, disks, pins)
+    } else if (/^net\d+$/.test(key)) {
       const bridge = parsePropertyString(value).get('bridge')
       if (bridge !== undefined) bridges.add(bridge)
-    } else if (type === 'qemu') readDevice(key, value, liveMappings, devices, pins)
-    else if (/^dev\d+$/.test(key)) pins.push(`${key} is a device of its node`)
+    } else if (type === 'qemu') {
+      readDevice(key, value, liveMappings, devices, pins)
+    } else if (/^dev\d+$/.test(key)) {
+      pins.push(`${key} is a device of its node`)
+    }
   }
 
   const hook = config['hookscript'] === undefined ? [] : [String(config['hookscript'])]

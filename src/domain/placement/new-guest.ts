@@ -48,8 +48,9 @@ export function missing(needs: readonly StorageNeed[], seen: readonly NodeStorag
     const nodeStorage = seen.find((entry) => entry.storage === storage)
     if (nodeStorage === undefined) return `storage ${storage} not available`
     if (!nodeStorage.available) return `storage ${storage} not active`
-    if (!allowsContent(nodeStorage.content, content))
+    if (!allowsContent(nodeStorage.content, content)) {
       return `storage ${storage} does not allow ${CONTENT_WORDS[content]}`
+    }
   }
 
   return undefined

@@ -122,15 +122,18 @@ function evaluateCloneNode(
   const source = sourceFor(node, requirements, resources)
   if (typeof source === 'string') return source
   const storage = requirements.storageOn(node)
-  if (storage === undefined)
+  if (storage === undefined) {
     return {source, storage, ...(requirements.format !== undefined && {format: requirements.format})}
+  }
   const target = resources.storages.find((s) => s.node === node && s.storage === storage)
   if (target === undefined) return `storage ${storage} not available`
   if (!target.available) return `storage ${storage} not active`
-  if (!holdsDisksOf(target, cloneType(requirements)))
+  if (!holdsDisksOf(target, cloneType(requirements))) {
     return `storage ${storage} does not allow ${cloneType(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
-  if (source.node !== node && !target.shared)
+  }
+  if (source.node !== node && !target.shared) {
     return `the template is on ${source.node}, which does not share storage ${storage}`
+  }
   const format = requirements.format ?? (source.type === 'qemu' ? defaultDiskFormat(target.type) : undefined)
   return {source, storage, ...(format !== undefined && {format})}
 }
@@ -257,12 +260,14 @@ export function placementReason({candidates, rejected}: Placement<NodeCandidate>
   }
 
   const among = `among ${candidates.length} eligible nodes`
-  if (best.freeMemoryAfterBytes === undefined)
+  if (best.freeMemoryAfterBytes === undefined) {
     return `fewest guests ${among} (their memory is not visible to this user)`
+  }
   const decisive = decisivePart(best, second)
   if (decisive !== undefined && decisive !== 'memory') return `${WHY[decisive]} ${among}`
-  if (decisive === 'memory' && candidates.some((other) => memoryRank(other) > memoryRank(best)))
+  if (decisive === 'memory' && candidates.some((other) => memoryRank(other) > memoryRank(best))) {
     return `largest share of memory free ${among}`
+  }
   if (best.freeMemoryAfterBytes !== second.freeMemoryAfterBytes) return `most free memory ${among}`
   if (best.guestCount !== second.guestCount) return `most free memory and fewest guests ${among}`
   return `most free memory ${among} (first by name)`

@@ -194,8 +194,9 @@ function findUnmetNeed(
     if (storage === undefined) return `storage ${target} not available`
     if (!storage.available) return `storage ${target} not active`
     const content = type === 'qemu' ? 'images' : 'rootdir'
-    if (copied.has(disk.key) && !allowsContent(storage.content, content))
+    if (copied.has(disk.key) && !allowsContent(storage.content, content)) {
       return `storage ${target} does not allow ${type === 'qemu' ? 'disk images' : 'container disks'}`
+    }
   }
 
   const bridge = bridges === undefined ? undefined : needs.bridges.find((name) => !bridges.has(name))

@@ -64,7 +64,9 @@ function createSchema(format: Format, isNested: boolean): z.ZodMiniType {
     const {description, schema} = field
     if (required.includes(name)) {
       if (!isNested) shape[name] = schema.check(z.describe(description))
-    } else shape[name] = optional(field.toApi === undefined ? schema : z.nullable(schema), description)
+    } else {
+      shape[name] = optional(field.toApi === undefined ? schema : z.nullable(schema), description)
+    }
   }
 
   for (const name of Object.keys(secrets)) {
@@ -105,17 +107,19 @@ export function mistakesIn(format: Format, document: Document): Mistake[] {
     const secret = Object.entries(format.secrets ?? {}).find(([, api]) => api === key)?.[0]
     const field = fieldFor(format, document, key)
     const path = ['options', key]
-    if (secret !== undefined)
+    if (secret !== undefined) {
       mistakes.push({path, message: 'is a secret', remedy: `use ${secret}File, ${secret}Env or ${secret}Command`})
-    else if (field !== undefined)
+    } else if (field !== undefined) {
       mistakes.push({path, message: `is also set by ${field}`, remedy: 'remove one of them'})
+    }
   }
 
   const references = secretsOf(format, document)
   for (const reference of references) {
     const first = references.find(({key}) => key === reference.key) ?? reference
-    if (first !== reference)
+    if (first !== reference) {
       mistakes.push({path: [reference.field], message: `conflicts with ${first.field}`, remedy: 'remove one of them'})
+    }
   }
 
   const inner = nestedIn(format, document)
@@ -199,8 +203,9 @@ function patchOf({fields}: Format, document: Document, present: Settings): Patch
     if (value !== undefined) Object.assign(patch, field.toApi?.(value, applyPatch(present, patch), document))
   }
 
-  for (const [key, value] of Object.entries(optionsOf(document)))
+  for (const [key, value] of Object.entries(optionsOf(document))) {
     patch[key] = typeof value === 'boolean' ? FLAG.toApi(value) : (value as Value | null)
+  }
   const entries = Object.entries(patch).map(([key, value]) => [key, value?.length === 0 ? null : value])
   return Object.fromEntries(entries) as Patch
 }

@@ -107,8 +107,9 @@ export function checkStorageValues(
       const wrong = listItems(String(value)).find(
         (part) => !new RegExp(`^(?:${LIMITS.join('|')})=\\d+(?:\\.\\d+)?$`).test(part),
       )
-      if (wrong !== undefined)
+      if (wrong !== undefined) {
         return err(unlike(option, wrong, `Use KiB/s for ${LIMITS.join(', ')}, e.g. restore=102400,move=51200`))
+      }
     }
 
     if (option === 'fingerprint') {

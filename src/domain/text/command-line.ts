@@ -54,7 +54,9 @@ export function commandsOf(literals: readonly string[], values: readonly Words[]
     if (typeof value === 'object') {
       endWord()
       commands.at(-1)!.push(...value.map(String))
-    } else append(String(value), true)
+    } else {
+      append(String(value), true)
+    }
   }
 
   endWord()

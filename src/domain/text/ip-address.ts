@@ -18,8 +18,9 @@ export interface Cidr extends IpAddress {
 export function parseIp(text: string): IpAddress | undefined {
   const address = text.replace(/%.*$/s, '')
   if (!/^[\da-f:.]{2,45}$/i.test(address)) return undefined
-  if (!address.includes(':'))
+  if (!address.includes(':')) {
     return ipaddr.IPv4.isValidFourPartDecimal(text) ? {family: 4, value: ipaddr.IPv4.parse(text)} : undefined
+  }
   // ipaddr.js has no strict mode for IPv6, and reads `::1.2.3.4` as `::ffff:1.2.3.4`. The URL parser gets both right.
   const url = `http://[${address}]`
   return URL.canParse(url) ? {family: 6, value: ipaddr.IPv6.parse(new URL(url).hostname.slice(1, -1))} : undefined

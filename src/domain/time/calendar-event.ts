@@ -92,12 +92,13 @@ function readFields(
 
 function parseDate(text: string): Fields | undefined {
   const parts = text.split('-')
-  if (parts.length === 3)
+  if (parts.length === 3) {
     return readFields(parts, [
       ['years', YEAR],
       ['months', MONTH],
       ['days', DAY],
     ])
+  }
   return parts.length === 2
     ? readFields(parts, [
         ['months', MONTH],
@@ -109,7 +110,7 @@ function parseDate(text: string): Fields | undefined {
 /** Parses `HH:MM[:SS]`, or only minutes, which then apply to every hour. */
 function parseTime(text: string): Fields | undefined {
   const parts = text.split(':')
-  if (parts.length === 1)
+  if (parts.length === 1) {
     return readFields(
       [text, '0'],
       [
@@ -117,6 +118,7 @@ function parseTime(text: string): Fields | undefined {
         ['seconds', MINUTE],
       ],
     )
+  }
   if (parts.length > 3) return undefined
   return readFields([...parts, '0'].slice(0, 3), [
     ['hours', HOUR],

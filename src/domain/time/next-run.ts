@@ -44,8 +44,9 @@ function firstTime({hours, minutes, seconds}: CalendarEvent, from: number): numb
     }
 
     if (minutes && !minutes.has(minute % 60)) continue
-    for (let second = Math.max(0, from - minute * 60); second < 60; second++)
+    for (let second = Math.max(0, from - minute * 60); second < 60; second++) {
       if (seconds?.has(second) ?? true) return minute * 60 + second
+    }
   }
 
   return undefined

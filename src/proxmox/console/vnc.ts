@@ -156,8 +156,9 @@ function updateRequest({height, width}: Bitmap): Buffer {
 
 function checkSize(width: number, height: number): void {
   const pixels = width * height
-  if (pixels === 0 || pixels > MAX_PIXELS)
+  if (pixels === 0 || pixels > MAX_PIXELS) {
     throw new Error(`the server announced an unsupported size of ${width}x${height} pixels`)
+  }
 }
 
 /** A picture that arrives in rectangles, which may overlap. */

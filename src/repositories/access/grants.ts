@@ -62,8 +62,9 @@ export class GrantRepository extends Repository {
 
   /** Names of all users, groups or tokens; `GET /access/groups`, `GET /access/users`. */
   subjects(type: SubjectType): ResultAsync<string[], Failure> {
-    if (type === 'group')
+    if (type === 'group') {
       return requestRows('list the groups', () => this.api.access.groups.$get()).map(namesAt('groupid'))
+    }
     return this.users().map((users) =>
       type === 'user'
         ? namesAt('userid')(users)

@@ -105,8 +105,9 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
         upid === undefined ||
         user === undefined ||
         endpoint === undefined
-      )
+      ) {
         return failAsync('protocol-error', `Cannot open ${what}: the server's answer contains no terminal`)
+      }
       const address = {endpoint, path, port, user, ticket: new Secret(ticket)}
       const password = asText(row.password)
       return okAsync({what, upid, user, address, ...(password !== undefined && {password: new Secret(password)})})

@@ -107,10 +107,13 @@ function optionsFrom(row: Fields): StorageOptions {
   const options: Record<string, number | string> = {}
   for (const [name, value] of Object.entries(row)) {
     if (COMMON_FIELDS.has(name) || value === null || value === undefined) continue
-    if (typeof value === 'number' || typeof value === 'string') options[name] = value
+    if (typeof value === 'number' || typeof value === 'string') {
+      options[name] = value
+    }
     // Some releases return property strings as objects.
-    else if (typeof value === 'object')
+    else if (typeof value === 'object') {
       options[name] = formatPropertyString(Object.entries(value).map(([key, part]) => [key, String(part)]))
+    }
   }
 
   return options

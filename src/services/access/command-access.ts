@@ -114,8 +114,9 @@ export class CommandAccess extends Service {
    */
   async explain(failed: Failure, grantee: Grantee, line: CommandLine | undefined): Promise<Failure> {
     const {path, privileges, reason} = failed.details ?? {}
-    if (reason === 'privilege-missing')
+    if (reason === 'privilege-missing') {
       return this.withGrant(failed, {path: path as string, privileges: privileges as string[]}, grantee)
+    }
     if (reason !== 'forbidden' || line === undefined) return failed
     // Some refusals do not name the missing privilege, so the known privileges of the command are checked.
     const checked = await this.check(line, []).unwrapOr([])
@@ -194,7 +195,8 @@ const toWhom = ({kind}: Grantee): string =>
 
 function unknownPrivilegesHint(command: string): string {
   if (/^proxmox (diff|export|plan)$/.test(command)) return 'Grant the role PVEAuditor on /'
-  if (/^proxmox (apply|undo)$/.test(command))
+  if (/^proxmox (apply|undo)$/.test(command)) {
     return 'The required privileges depend on the changes. The role Administrator on / covers all kinds of resources'
+  }
   return 'run the command: if it is refused, the error names the missing privilege'
 }

@@ -70,8 +70,9 @@ export class ClusterFactsReader {
     const {backups, unseen} = await pve
       .service(BackupInventoryService)
       .survey({...resources, nodes: answering}, {permissions, timeoutMs: requests.timeoutMs})
-    for (const {node, reason, storage} of unseen)
+    for (const {node, reason, storage} of unseen) {
       this.#skipped.push({check: `backups on ${storage} of ${node}`, reason})
+    }
     const seesAllGuests = this.#require('guests that are hidden from this login', '/vms', 'VM.Audit')
     const seesAllStorages = this.#require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
     const limited = new Set(backups.filter(({detailsHidden}) => detailsHidden).map(({storage}) => storage))
@@ -82,11 +83,12 @@ export class ClusterFactsReader {
 
     const auditedJobs = jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes))))
     const sleeping = auditedJobs?.filter((job) => isAsleep(job, {nodes, storages: storages ?? []}))
-    for (const storage of new Set(sleeping?.map((job) => job.storage)))
+    for (const storage of new Set(sleeping?.map((job) => job.storage))) {
       this.#skipped.push({
         check: `backups on ${storage}`,
         reason: 'the storage is disabled, so only the log of the last run was read',
       })
+    }
 
     const hasDisabled = storages?.some(({content, enabled}) => !enabled && content.includes('backup'))
     const hasUnlisted = unseen.some(({node}) => nodes.get(node)?.isOnline)
@@ -123,8 +125,9 @@ export class ClusterFactsReader {
     }
 
     for (const [id, runs] of history.value.runs) {
-      if (runs.some(({log, state}) => log === undefined && state !== 'running'))
+      if (runs.some(({log, state}) => log === undefined && state !== 'running')) {
         this.#skipped.push({check: `the last run of job ${id} on ${node}`, reason: 'its log cannot be read'})
+      }
     }
 
     return {isOnline: true, history: history.value}

@@ -144,8 +144,9 @@ async function searchLeftOutDisks(
     if (wanted.length === 0) return
     const {saved, unreadable} = await inspect(backup)
     if (unreadable !== undefined && isOutcomeUnknown(unreadable)) return
-    if (saved !== undefined && isSameGuest(type, config, saved))
+    if (saved !== undefined && isSameGuest(type, config, saved)) {
       wanted = wanted.filter((disk) => !wasSaved(type, config, disk, saved))
+    }
   }
 }
 

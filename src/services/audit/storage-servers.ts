@@ -38,8 +38,9 @@ export async function storageServers(
     if (canTell && nics.some(({addresses}) => addresses.length === 0)) unknown.push(guest)
   }
 
-  if (!facts.backups.some(({storage}) => !servers.has(storage) && remote.some((other) => other.storage === storage)))
+  if (!facts.backups.some(({storage}) => !servers.has(storage) && remote.some((other) => other.storage === storage))) {
     return servers
+  }
   const repository = pve.repository(AddressRepository)
   const likelihood = ({name = ''}: Guest) => Number(LIKELY_SERVER.test(name))
   const asked = unknown.sort((a, b) => likelihood(b) - likelihood(a)).slice(0, MAX_ASKED)

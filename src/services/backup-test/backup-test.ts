@@ -105,8 +105,9 @@ export class BackupTestService extends Service {
   /** Deletes the test guests of killed runs of this machine, and returns their VMIDs. Failures are warnings. */
   async removeLeftovers(): Promise<number[]> {
     const deleted: number[] = []
-    for (const claim of this.options.claims.abandoned())
+    for (const claim of this.options.claims.abandoned()) {
       if (await this.cleanUp(claim).unwrapOr(false)) deleted.push(claim.vmid)
+    }
     return deleted
   }
 

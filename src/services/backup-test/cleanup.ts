@@ -30,13 +30,16 @@ export class TestCleanupService extends Service {
       const restore = creation !== undefined && isClaimedRestore(claim, creation) ? creation : undefined
       if (restore?.state === 'running') {
         // VMIDs are reused, so a task that the claim does not name may be another run's. The tags will tell.
-        if (claim.upid === undefined)
+        if (claim.upid === undefined) {
           yield* taskService.wait(restore.upid, `restore of the test guest ${vmid}`, waitOptions)
-        else yield* taskService.planStop(restore.upid).andThen((stop) => stop.apply(options))
+        } else {
+          yield* taskService.planStop(restore.upid).andThen((stop) => stop.apply(options))
+        }
       }
 
-      for (const {upid} of tasks.filter((task) => task.state === 'running' && SHORT_TASK.test(task.type)))
+      for (const {upid} of tasks.filter((task) => task.state === 'running' && SHORT_TASK.test(task.type))) {
         yield* taskService.wait(upid, `a task of the test guest ${vmid}`, options)
+      }
 
       const guest: Guest = {vmid, type, node, status: 'unknown', template: false, tags: []}
       // A login that is limited to a pool is refused the configuration of a guest that does not exist.

@@ -64,12 +64,15 @@ function hintOf(failed: Failure): Prose | undefined {
   const {details, hint, kind, message, taskLog = [], upid} = failed
   const flags = refusedKeys(failed).map((key) => `--accept-key ${key}`)
   if (flags.length > 0) return `If you know that this gives no access to the node or a network, add ${flags.join(' ')}`
-  if (details?.reason === 'root-only')
+  if (details?.reason === 'root-only') {
     return 'Log in as root@pam with a password. Otherwise, a VM needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
-  if (NO_MEMORY.test([message, ...taskLog].join('\n')))
+  }
+  if (NO_MEMORY.test([message, ...taskLog].join('\n'))) {
     return 'Stop other guests, or choose another node with --node. --memory-ceiling sets the percentage of memory that may be in use, e.g. 120'
-  if (kind === 'no-capacity' || details?.rejected !== undefined)
+  }
+  if (kind === 'no-capacity' || details?.rejected !== undefined) {
     return 'Choose another storage with --storage or another node with --node, or free up space'
+  }
   if (upid === undefined) return hint
   return kind === 'timeout'
     ? 'Allow more time with --timeout'
@@ -188,8 +191,9 @@ export class Trial extends Service {
 
   private async takeScreenshot(vm: Guest): Promise<void> {
     const screenshot = await this.testGuests.screenshot(vm)
-    if (screenshot.isOk()) this.observed.screenshot = screenshot.value
-    else if (this.observed.screenshot === undefined) {
+    if (screenshot.isOk()) {
+      this.observed.screenshot = screenshot.value
+    } else if (this.observed.screenshot === undefined) {
       const warning = `no screenshot: ${screenshot.error.message}`
       if (!this.warnings.includes(warning)) this.warnings.push(warning)
     }
@@ -208,11 +212,13 @@ export class Trial extends Service {
     const {hasBootedBefore, originalAnswers} = this.options
     if (kind === 'check-failed') return this.bootFailure(message)
     if (kind !== 'timeout') return {result: 'skipped', reason: message, ...defined({hint})}
-    if (wasAsked && originalAnswers === true)
+    if (wasAsked && originalAnswers === true) {
       return this.bootFailure(`${message}, although the agent of the original answers`)
+    }
     // The earlier backup may have passed only because of the power button.
-    if (wasAsked && hasBootedBefore === true && (wasPressed || this.guest.type === 'lxc'))
+    if (wasAsked && hasBootedBefore === true && (wasPressed || this.guest.type === 'lxc')) {
       return this.bootFailure(`${message}, although an earlier backup booted`)
+    }
     return {...this.bootFailure(message), result: 'unconfirmed', ...defined({hint})}
   }
 

@@ -32,7 +32,9 @@ export class TestVmidService extends Service {
       } else if (isVmidForbidden(checked.error)) {
         // The refusal of the restore explains which range to allow.
         return ok(vmid)
-      } else if (!isVmidTaken(checked.error) && checked.error.kind !== 'invalid-parameter') return err(checked.error)
+      } else if (!isVmidTaken(checked.error) && checked.error.kind !== 'invalid-parameter') {
+        return err(checked.error)
+      }
     }
   }
 }

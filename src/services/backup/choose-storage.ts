@@ -78,10 +78,11 @@ export class BackupStorages extends Service {
       .filter((name) => among([name]) === undefined)
       .map((name) => `skipped storage ${name}: on ${guest.node}, it is unavailable, full or closed to this login`)
     const mayHoldJob = listed.isErr() || jobs.some((candidate) => candidate.storage === storage)
-    if (mayHoldJob && request.remove !== false)
+    if (mayHoldJob && request.remove !== false) {
       warnings.push(
         `--prune is ignored, because it could delete a job's backups. To prune anyway, add: --storage ${shellWord(storage)}`,
       )
+    }
     const unknownJobs = listed.isErr() ? ' (the backup jobs cannot be read)' : ''
     const reason = reasonFor(chosen, job?.id, ofNode.includes(storage)) + unknownJobs
     return ok({

@@ -61,8 +61,9 @@ export class RestoreCompletion extends Service {
 
       for (const change of changes) warnings.push(...(await set(change)))
       // Proxmox VE has added the lines of the excluded disks to the notes.
-      if (detached.length > 0 && warnings.length === 0 && prepared.plan.parameters['description'] === undefined)
+      if (detached.length > 0 && warnings.length === 0 && prepared.plan.parameters['description'] === undefined) {
         await set(saved.description === undefined ? {delete: 'description'} : {description: saved.description})
+      }
       for (const [key, storage] of misplaced) {
         const volumes = prepared.space.volumes.filter((volume) => volume.storage === storage)
         const guard = new PoolGuard(pve, {node: guest.node, type: guest.type, volumes}, options)

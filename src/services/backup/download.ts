@@ -128,8 +128,9 @@ function receive(
       })
     }
     const read = await readFrom(pipe, download, resumedBytes, {onOutput, signal: options.signal})
-    if (options.signal?.aborted === true && !local.exists)
+    if (options.signal?.aborted === true && !local.exists) {
       return fail('interrupted', `interrupted; the data so far is kept in ${path}.part`, {hint: CONTINUE})
+    }
     if (read.isErr() && read.error.kind !== 'check-failed') {
       return err({
         ...read.error,

@@ -39,8 +39,9 @@ export class BackupFileService extends Service {
       const [found] = matches
       if (found === undefined) {
         const [failed] = unreadable
-        if (failed !== undefined)
+        if (failed !== undefined) {
           return err({...failed, message: `cannot find ${wanted}: ${failed.message}`, hint: browse})
+        }
         return fail('not-found', `${backup.volume} does not contain ${wanted}`, {hint: browse})
       }
 
@@ -82,8 +83,9 @@ export class BackupFileService extends Service {
       .download(backup, file.filepath, {onData, signal})
       .orElse((failed) => (tooLarge.signal.aborted ? ok() : err(failed)))
       .andThen(() => {
-        if (tooLarge.signal.aborted)
+        if (tooLarge.signal.aborted) {
           return fail('check-failed', `the download of ${file.path} was stopped, because it exceeds the listed size`)
+        }
         const isComplete = file.type === 'd' ? tail.indexOf(ZIP_END_SIGNATURE) === 0 : bytes === file.sizeBytes
         if (isComplete) return ok(bytes)
         return fail('check-failed', `the download of ${file.path} is incomplete, so ${backup.volume} may be damaged`, {

@@ -345,7 +345,7 @@ async function acceptSkipped(
 ): Promise<Result<void, Failure>> {
   for (const place of unseen.filter(({isSkipped}) => isSkipped)) {
     const skipped = skippedBackups(place)
-    if (onSkipped === undefined)
+    if (onSkipped === undefined) {
       return err({
         ...skipped,
         hint: sentences(
@@ -353,6 +353,7 @@ async function acceptSkipped(
           prose`Name the backup by its volume ID. To list the other storages: ${homelab`proxmox backup list`}`,
         ),
       })
+    }
     await onSkipped(skippedBackupsText(place))
   }
 

@@ -65,8 +65,9 @@ export class RestorePreparation extends Service {
       const vmid = originalVmid(backup)
       if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
       if (asked.inPlace && backup.uploaded) return err(uploadInPlace(backup))
-      if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
+      if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true)) {
         return err(notLive(backup))
+      }
       const {all, from} = asked.settings.storage
       const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
       const resources = yield* this.cluster.current({storages})
@@ -102,7 +103,7 @@ export class RestorePreparation extends Service {
 
   #place(base: Draft, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
     const {backup, kind, plan, request, resources, type} = base
-    if (request.done !== undefined)
+    if (request.done !== undefined) {
       return okAsync({
         ...base,
         node: request.done.guest.node,
@@ -110,6 +111,7 @@ export class RestorePreparation extends Service {
         space: uncheckedSpace(base),
         warnings: plan.warnings,
       })
+    }
     const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
     return kind === 'in-place' && target !== undefined
       ? this.#prepareInPlace(base, target, saved)
@@ -165,8 +167,9 @@ export class RestorePreparation extends Service {
       if (placed.isErr() && refusal !== undefined) return err({...refusal, message: placed.error.message})
 
       const isAbsent = ({storage}: {storage: string}) => resources.storages.every((known) => known.storage !== storage)
-      if (placed.isErr() && (shortages.length > 0 || plan.storages.some(isAbsent)))
+      if (placed.isErr() && (shortages.length > 0 || plan.storages.some(isAbsent))) {
         return err({...placed.error, hint: OTHER_STORAGE})
+      }
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       const {node, placement, warnings} = yield* placed
@@ -280,8 +283,9 @@ function withTarget(
   vmid: number,
   {guests}: ClusterResources,
 ): Result<RestoreRequest, Failure> {
-  if (request.inPlace || request.keepIdentity || request.name !== undefined || request.vmid !== undefined)
+  if (request.inPlace || request.keepIdentity || request.name !== undefined || request.vmid !== undefined) {
     return ok(request)
+  }
   const holder = guests.find((guest) => guest.vmid === vmid)
   if (holder === undefined) return ok({...request, vmid})
   if (backup.uploaded) {

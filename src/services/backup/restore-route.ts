@@ -101,8 +101,9 @@ export function restoreRoute(
     if (Object.keys(changes).length > 0) command = inSequence(command, onNode`${setArgv(type, id, changes)}`)
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
     const obstacle = needs.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
-    if (obstacle !== undefined)
+    if (obstacle !== undefined) {
       return ok<RestoreRoute>({via: 'refused', failure: rootOnly(root, node, obstacle), ...root})
+    }
 
     const unmapped = await missingIdRanges(kept['lxc.idmap'], node, ssh)
     if (unmapped !== undefined) return ok<RestoreRoute>({via: 'refused', failure: unmapped, ...root})
@@ -111,8 +112,9 @@ export function restoreRoute(
     // Proxmox VE notices a missing folder only after it has deleted the container that the restore replaces.
     for (const [key, value] of type === 'lxc' ? Object.entries(kept) : []) {
       const path = hostPath(key, value)
-      if (path !== undefined && (await ssh?.(node, nodeCommand('testPath', path)))?.isOk() !== true)
+      if (path !== undefined && (await ssh?.(node, nodeCommand('testPath', path)))?.isOk() !== true) {
         return ok<RestoreRoute>({via: 'refused', failure: missingPath(key, path, node), ...root})
+      }
     }
 
     return ok<RestoreRoute>({via: 'ssh', ...root})

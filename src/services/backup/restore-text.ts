@@ -94,8 +94,9 @@ export function restoredText(restored: RestoreFacts): Prose {
 
 function safetyCopyLines(volume: string, {earlierSafetyCopy, status}: RestoreFacts): Prose[] {
   const lines = [`safety copy of the previous state: ${volume}`, prose`to restore it: ${undoCommand(volume, status)}`]
-  if (earlierSafetyCopy !== undefined)
+  if (earlierSafetyCopy !== undefined) {
     lines.push(prose`to restore the state before the earlier attempt: ${undoCommand(earlierSafetyCopy, status)}`)
+  }
   return lines
 }
 

@@ -157,8 +157,9 @@ export class BackupRestoreService extends Service {
       recordDamage(this.pve, prepared, made.error, waitOptions)
       const pendingVmid = made.error.details?.vmid
       const isRunning = made.error.upid !== undefined && isTaskStillRunning(made.error)
-      if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number')
+      if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number') {
         return err(withStartHint(made.error, {type, vmid: pendingVmid}))
+      }
       return err(await withLeftovers(this.pve, made.error, type, node))
     }
 
@@ -235,8 +236,9 @@ export class BackupRestoreService extends Service {
     if (isUnwatched(failed)) return withSafetyCopyHint(failed, copy, running)
     if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
     // A rollback into a full pool would lose data too.
-    if (hasFilledPool(failed))
+    if (hasFilledPool(failed)) {
       return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy, running)
+    }
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
     // A rollback would fail on the lock, or lack the space that the incomplete volume takes.
     if (copy !== undefined && failed.cleanup !== undefined) {
@@ -444,11 +446,14 @@ function taskTypeOf(type: GuestType): string {
 function notAsPlanned(type: GuestType, config: Readonly<Record<string, unknown>>, plan: RestorePlan): string[] {
   const wrong: string[] = []
   if (config['lock'] !== undefined) wrong.push(`locked (${String(config['lock'])})`)
-  for (const key of plan.unplugged)
+  for (const key of plan.unplugged) {
     if (!/(?:^|,)link_down=1/.test(String(config[key] ?? ''))) wrong.push(`${key} is connected`)
-  for (const {key, source} of plan.leftOut)
+  }
+  for (const {key, source} of plan.leftOut) {
     if (String(config[key] ?? '').startsWith(source)) wrong.push(`${key} mounts ${source} of the node`)
-  for (const key of Object.keys(plan.parameters))
+  }
+  for (const key of Object.keys(plan.parameters)) {
     if (type === 'lxc' && /^(?:rootfs|mp\d+)$/.test(key) && config[key] === undefined) wrong.push(`${key} is missing`)
+  }
   return wrong
 }

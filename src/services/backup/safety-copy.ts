@@ -116,8 +116,9 @@ export class SafetyCopies extends Service {
     const notes = safetyCopyNotes(nameOf(target), restored.volume)
     const request = {mode: 'stop', compress: 'zstd', storage, protected: true, remove: false} as const
     const made = await this.runs.run(target, {...request, 'notes-template': notes}, waitOptions)
-    if (made.isErr())
+    if (made.isErr()) {
       return err(withoutCopy(target, restored, await this.cancelRunningBackup(target, made.error, waitOptions)))
+    }
     if (!('volume' in made.value)) return ok(undefined)
     // A regular backup was already running and serves as the safety copy; leave it unmarked.
     if (made.value.adopted === true) return ok(made.value)

@@ -135,18 +135,21 @@ function usableStorages(
     const {members} = yield* inventory.status()
     const offline = new Set(members.filter(({online}) => !online).map(({node}) => node))
     const reachable = forArchives.filter(({available, node}) => available && !offline.has(node))
-    if (reachable.length === 0)
+    if (reachable.length === 0) {
       return fail('refused', `cannot reach storage ${namesOf(forArchives)}`, {
         hint: prose`See: ${homelab`proxmox storage list`}`,
       })
+    }
     const permissions = yield* pve.repository(AccessRepository).permissions()
     const granted = reachable.filter(({storage}) => hasPrivilege(permissions, `/storage/${storage}`, PRIVILEGE))
-    if (granted.length === 0)
+    if (granted.length === 0) {
       return fail('permission', `the upload needs ${PRIVILEGE} on storage ${namesOf(reachable)}`)
+    }
     const usable = granted.filter((entry) => request.storage !== undefined || !isSpared(resources, entry))
     const skipped = granted.filter((entry) => !usable.includes(entry)).map(skippedBackups)
-    if (usable.length === 0)
+    if (usable.length === 0) {
       return err({...skipped[0]!, hint: sentences(skipped[0]!.hint, 'To upload to it anyway, name it with --storage')})
+    }
     const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
     return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node, 'en'))})
   })

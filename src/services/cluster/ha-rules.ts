@@ -109,11 +109,12 @@ export class HaRuleService extends Service {
     return ResultAsync.combine([this.list(), this.ha.members(), this.hasRules()] as const).andThen(
       ([rules, members, hasRules]) => {
         const rule = rules.find((candidate) => candidate.name === name)
-        if (rule === undefined)
+        if (rule === undefined) {
           return failAsync('not-found', `HA rule "${name}" not found`, {
             isDefinite: true,
             hint: prose`See: ${homelab`proxmox ha rule list`}`,
           })
+        }
         const change: HaRuleChange = {...rule, changed: true}
         return okAsync(
           makePlan<HaRuleChange, HaRuleChange>({

@@ -111,8 +111,9 @@ export class HaService extends Service {
       const seen = await this.info.ha()
       if (seen.isErr()) return err(seen.error)
       state = seen.value.services.find(({id}) => id.endsWith(`:${guest.vmid}`))?.state
-      if (state === wanted || wanted === 'ignored' || (wanted === 'enabled' && state === 'started'))
+      if (state === wanted || wanted === 'ignored' || (wanted === 'enabled' && state === 'started')) {
         return ok(undefined)
+      }
       // Disabling or removing a guest clears its error, but only in the manager's next round.
       const clearsError = wanted === 'disabled' || wanted === undefined
       return state === 'error' && !clearsError

@@ -62,8 +62,9 @@ export async function waitForCloudInit(
 
   const openConsole = (): ConsoleTail => {
     const wasCut = screen?.hasEnded === true && screen.text !== ''
-    if (screen === undefined || (wasCut && reconnects++ < MAX_RECONNECTS))
+    if (screen === undefined || (wasCut && reconnects++ < MAX_RECONNECTS)) {
       screen = new ConsoleTail(pve, running(vm), AGENT_INSTALL_FAILED)
+    }
     return screen
   }
 
@@ -79,10 +80,11 @@ export async function waitForCloudInit(
   const endWithSilentAgent = (tail: ConsoleTail): Result<CloudInitEnd, Failure> | undefined => {
     const errors = errorsOnConsole(tail.text) ?? []
     // A failed build is deleted with its log, so it gets the console's lines and the likely cause.
-    if (errors.length > 0 && awaitsAgent && isTemplate)
+    if (errors.length > 0 && awaitsAgent && isTemplate) {
       return fail('check-failed', `the first boot failed without a guest agent: ${errors.join('; ')}`, {
         hint: NETWORK_HINT,
       })
+    }
     if (errors.length > 0) return ok(errors)
 
     agentSilentAt = awakeTime(clock)
@@ -103,8 +105,9 @@ export async function waitForCloudInit(
     if (answer.value !== 'silent') awaitsAgent = false
     if (answer.value === 'running') return undefined
 
-    if (screen?.text.endsWith(AGENT_INSTALL_FAILED) === true)
+    if (screen?.text.endsWith(AGENT_INSTALL_FAILED) === true) {
       return fail('check-failed', 'the VM could not install qemu-guest-agent', {hint: NETWORK_HINT})
+    }
     const status = await pve.repository(GuestRepository).status(vm)
     if (status.isErr() && status.error.kind === 'not-found') return err(status.error)
     if (status.unwrapOr('') === 'stopped') return fail('check-failed', 'the VM stopped before cloud-init had finished')

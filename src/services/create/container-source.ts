@@ -101,8 +101,9 @@ export class ContainerSourceService extends Service {
     const existingVolume = volumeOn(node)
     if (existingVolume !== undefined) return ok({volume: existingVolume})
     const target = fetchTo?.(node)
-    if (target === undefined || target.isErr())
+    if (target === undefined || target.isErr()) {
       return fail('refused', target?.error ?? `the template is not on ${node}`)
+    }
     const {shared, storage, volume} = target.value
     const name = volume.slice(volume.lastIndexOf('/') + 1)
     options.onStep?.({text: `download ${volume} on ${node}`})
@@ -134,8 +135,9 @@ export class ContainerSourceService extends Service {
     const called = findGuestsByName(resources.guests, source.name)
     const container = called.find((guest) => guest.type === 'lxc')
     const template = called.find((guest) => guest.template)
-    if (container === undefined && template !== undefined)
+    if (container === undefined && template !== undefined) {
       return this.offered(source, resources, node, options, ofVms(source, template))
+    }
     if (container !== undefined) {
       return fail('not-found', `"${source.name}" is a container, not a container template file`, {
         hint: prose`Copy it with: ${homelab`proxmox lxc clone ${source.name} NAME`}`,

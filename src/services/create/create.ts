@@ -367,8 +367,9 @@ function removingOnFailure<T>(
   step: () => Promise<Result<T, Failure>>,
 ): ResultAsync<T, Failure> {
   const {creation, name, node, request, type} = guest
-  if (!request.removeOnFailure || options.detach === true)
+  if (!request.removeOnFailure || options.detach === true) {
     return new ResultAsync(step()).mapErr((failed) => withFinishHint(failed, guest))
+  }
   const leave = options.onCritical?.(
     prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
   )

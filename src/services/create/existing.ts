@@ -243,8 +243,9 @@ export class ExistingGuests extends Service {
       warnings.push(prose`${label} was already running, so some settings may need a restart: ${reboot}`)
     }
 
-    if (guest.node === mark.migration?.from && settings?.node === undefined)
+    if (guest.node === mark.migration?.from && settings?.node === undefined) {
       warnings.push(`${label} was already started, so it was not migrated to ${mark.migration.to}`)
+    }
 
     for (const warning of warnings) options.onWarning?.(warning)
     return ok({

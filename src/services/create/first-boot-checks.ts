@@ -76,11 +76,12 @@ function checkConfig({config: {cicustom, citype = 'nocloud', ostype}}: PlannedVm
   const refuse = (what: string, hint: string) =>
     fail('usage', `--user-data cannot be used with ${what}`, {hint, details: {field: 'user-data'}})
   // The API cannot read snippets, so the seed would silently drop them.
-  if (cicustom !== undefined)
+  if (cicustom !== undefined) {
     return refuse(
       `cicustom (${String(cicustom)})`,
       'Omit --user-data, or use neither --cicustom nor a template that sets it',
     )
+  }
   if (String(ostype).startsWith('w')) return refuse('a Windows guest', 'Use a snippet instead: --cicustom user=VOLUME')
   return citype === 'nocloud' ? ok() : refuse(`the cloud-init format ${String(citype)}`, 'Add --set citype=nocloud')
 }

@@ -85,8 +85,9 @@ export function completeFirstBoot(
     const guests = pve.repository(GuestRepository)
     const seeds = pve.service(SeedImages)
     const config: Config = yield* guests.config(vm)
-    if (readFirstBootState(vm, config) === 'done')
+    if (readFirstBootState(vm, config) === 'done') {
       return seeds.delete(vm.node, await seeds.find(vm, config), options).map(() => [])
+    }
     const seed = attachedSeed(config)
     if (seed === undefined) return recordedOutcome(vm, config)
 

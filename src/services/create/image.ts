@@ -50,8 +50,9 @@ export class ImageService extends Service {
     const file = {node, storage, shared, volume, choice, present: existing !== undefined}
     if (existing === undefined || image.checksum !== undefined) return ok(file)
     const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
-    if (size === undefined || existing.sizeBytes === undefined)
+    if (size === undefined || existing.sizeBytes === undefined) {
       return ok({...file, warning: `${volume} is used without checking that it matches ${image.url}`})
+    }
     if (size === existing.sizeBytes) return ok(file)
     return fail(
       'already-exists',

@@ -252,8 +252,9 @@ function needsOn(vms: NewVms, node: string, resources: ClusterResources): Failur
   if (storage.isErr()) return storage.error.message
   const creation = {...creationOn(node, layers), ...defined({diskBytes: imageGrowth(request, node).diskBytes})}
   const question = {cloudInit, creation, hardware, storage: storage.value.storage, sizes}
-  if (source.kind !== 'image' || source.image.kind !== 'url')
+  if (source.kind !== 'image' || source.image.kind !== 'url') {
     return storageNeeds({...question, source: sourceOn(source, undefined)})
+  }
   const target = importStorage(node, resources.storages, source.imageStorage)
   if (target.isErr()) return target.error
   const from = `${target.value.storage}:import/${source.image.file}`
@@ -282,8 +283,9 @@ function downloadOn(
     if (source.kind !== 'image' || source.image.kind !== 'url') return ok(undefined)
     const {image} = source
     const storage = yield* importStorage(node, storages, source.imageStorage)
-    if (!downloads.has(node))
+    if (!downloads.has(node)) {
       downloads.set(node, {image, file: yield* await pve.service(ImageService).find(image, node, storage)})
+    }
     return ok(downloads.get(node))
   })
 }
@@ -297,8 +299,9 @@ function imagesOn(
     const resolveVolume = (text: string) => images.find(({image}) => image.text === text)?.volume ?? text
     let {source} = vms
     if (source.kind === 'iso') source = {...source, volume: resolveVolume(source.volume)}
-    if (source.kind === 'image' && source.image.kind === 'volume')
+    if (source.kind === 'image' && source.image.kind === 'volume') {
       source = {...source, image: {kind: 'volume', volume: resolveVolume(source.image.volume)}}
+    }
     return {images, source, cdroms: vms.request.hardware.cdroms?.map(resolveVolume) ?? []}
   })
 }

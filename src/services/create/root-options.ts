@@ -29,8 +29,9 @@ export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<Num
   if (refusal !== undefined) return errAsync(refusal)
   if (ssh === undefined) return okAsync(guest)
   const early = creation.kind === 'create' ? keys.find(isNeededAtCreation) : undefined
-  if (early !== undefined)
+  if (early !== undefined) {
     return errAsync(rootRefusal(change, `${early} of a new ${guestNoun(type)} cannot be set over SSH`))
+  }
 
   return checkAsRoot(pve, ssh, change).map(() => {
     const noted = {...guest, notes: [...(guest.notes ?? []), rootNote(change)]}

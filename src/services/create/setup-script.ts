@@ -90,8 +90,9 @@ export function runSetupScript(
       yield* recordEnd(pve, container, script, readEnd(container, script, runId, options))
     } else if (state !== 'done') {
       const conditions = networkConditions(config)
-      if (conditions.length > 0)
+      if (conditions.length > 0) {
         yield* await pve.service(WaitService).wait(container, {conditions, any: false, startedByUs: true}, options)
+      }
       // The container may be on another node than planned.
       yield* checkScriptRoute(script, container.node)
       const late = checkDeadline(options, pve.clock, guestLabel(container))
@@ -159,8 +160,9 @@ function recordState(
 ): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = yield* pve.repository(GuestRepository).config(container)
-    if (state === 'started' && readFirstBootState(container, config) !== 'pending')
+    if (state === 'started' && readFirstBootState(container, config) !== 'pending') {
       return fail('conflict', 'another command has already started the script')
+    }
     const notes = notesWithState(container, config, state)
     if (Object.keys(notes).length === 0) return ok()
     const values = {...notes, digest: String(config['digest'])}

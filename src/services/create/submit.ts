@@ -201,8 +201,9 @@ export class NewGuestService extends Service {
     const found = sent.isOk()
       ? sent
       : await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
-    if (found.isErr())
+    if (found.isErr()) {
       return this.retry({creation, vmid, races}, withGuestDetails(found.error, creation, vmid), options)
+    }
     if (options.detach === true) await new PoolGuard(this.pve, creation.writes, options).leaveUnwatched()
     return ok({creation, vmid, upid: found.value, isAnswered, races})
   }
@@ -247,7 +248,9 @@ export class NewGuestService extends Service {
       races.lost.add(vmid)
       if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)
       await this.vmids.pause(++races.count, options)
-    } else return err(failed)
+    } else {
+      return err(failed)
+    }
 
     const late = checkDeadline(options, this.clock, creation.describe(vmid))
     return late === undefined ? this.start(creation, options, races) : err(late)

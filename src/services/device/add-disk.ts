@@ -219,8 +219,9 @@ function diskToKeep(
   if (keepExisting !== true || spec.source.kind === 'volume') return ok(undefined)
   const disks = disksOf(guest.type, settings).filter(({pending, unused}) => !unused && pending !== 'remove')
   if (guest.type === 'lxc') return ok(disks.find(({mountPath}) => mountPath === spec.options.get('mp')))
-  if (slot === undefined || !/\d$/.test(slot))
+  if (slot === undefined || !/\d$/.test(slot)) {
     return fail('usage', '--if-not-exists needs --slot', {hint: 'Name the disk, e.g. --slot scsi1'})
+  }
   return ok(disks.find(({key, kind}) => key === slot && kind === 'disk'))
 }
 

@@ -48,8 +48,9 @@ export class NicService extends Service {
     text: string,
     {keepExisting, slot}: NicSlot = {},
   ): ResultAsync<DevicePlan, Failure> {
-    if (slot !== undefined && !/^net(?:0|[1-9]\d?)$/.test(slot))
+    if (slot !== undefined && !/^net(?:0|[1-9]\d?)$/.test(slot)) {
       return failAsync('usage', `invalid slot "${slot}"`, {hint: 'Use e.g. --slot net1'})
+    }
 
     const spec = parseNetSpec(text, type)
     if (spec.isErr()) return errAsync(spec.error)

@@ -29,12 +29,13 @@ export function planDiskOptions(
 
     const current = settings.next[key] ?? ''
     const value = yield* withDiskOptions(guest.type, key, current, options)
-    if (value === current)
+    if (value === current) {
       return ok<PlannedChange>({
         action: 'set',
         key,
         facts: {disk, ...(disk.pending !== undefined && {restartNeeded: true})},
       })
+    }
     const path = options['mp']
     if (path !== undefined) {
       const rival = diskMountedAt(settings, path)

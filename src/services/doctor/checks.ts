@@ -216,9 +216,11 @@ export async function blindSpots(facts: Facts, check: CheckName, selected: reado
     const silent = await ResultAsync.combine([facts.resources(), facts.respondingNodes()] as const).map(
       ([{nodes}, answering]) => nodes.map(({node}) => node).filter((node) => !answering.has(node)),
     )
-    if (silent.isErr()) found.push(notChecked(check, silent.error))
-    else if (silent.value.length > 0)
+    if (silent.isErr()) {
+      found.push(notChecked(check, silent.error))
+    } else if (silent.value.length > 0) {
       found.push(notChecked(check, failure('node-offline', 'offline or not answering'), silent.value.join(', ')))
+    }
   }
 
   if (!selected.includes('permissions') && (ABOUT_GUESTS.has(check) || check === 'storages')) {

@@ -17,8 +17,9 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
   const repository = facts.pve.repository(GuestRepository)
   const inventory = facts.pve.repository(Inventory)
   return safeTry(async function* () {
-    if (!seesVolumes(yield* facts.permissions()))
+    if (!seesVolumes(yield* facts.permissions())) {
       return fail('permission', 'Datastore.Allocate on /storage is required to see all disks')
+    }
     const storages = yield* facts.storages()
     const {guests} = yield* facts.resources()
     const detached = yield* facts.ofEach(
@@ -52,13 +53,15 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
 /** The volumes that all guests and snapshots name. Fails if any guest is hidden or cannot be read. */
 function allReferences(facts: Facts, hasHiddenGuests: boolean): ResultAsync<VolumeReference[], Failure> {
   return safeTry(async function* () {
-    if (hasHiddenGuests || !seesGuests(yield* facts.permissions()))
+    if (hasHiddenGuests || !seesGuests(yield* facts.permissions())) {
       return fail('permission', 'VM.Audit on every guest is required to see which disks are in use')
+    }
     const {guests} = yield* facts.resources()
     const responding = yield* facts.respondingNodes()
     const unreachable = guests.find(({node}) => !responding.has(node))
-    if (unreachable !== undefined)
+    if (unreachable !== undefined) {
       return fail('node-offline', `cannot see which disks the guests on ${unreachable.node} use`)
+    }
     const volumeUse = facts.pve.service(VolumeUseService)
     const references = yield* facts.ofEach(guests, (guest) => volumeUse.references(guest), nameOf, SEVERAL_REQUESTS)
     const failed = references.find((result) => !result.ok)

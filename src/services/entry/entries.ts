@@ -99,10 +99,11 @@ export class EntryService extends Service {
     id: string,
     {isUnique = false, parameters, secrets = {}}: EntrySettings,
   ): Promise<Result<EntryPlan, Failure>> {
-    if (kind.isLowerCase === true && id !== id.toLowerCase())
+    if (kind.isLowerCase === true && id !== id.toLowerCase()) {
       return fail('usage', `the name of the ${kind.noun} "${id}" must be lower case`, {
         hint: `Proxmox VE would rename it, and rules with your spelling would not find it. Use "${id.toLowerCase()}"`,
       })
+    }
     const request = this.entries.requestFor(kind, place, 'post', id, {...parameters, ...secrets})
     const checked = await this.releases.version().andThen((release) => this.entries.check(kind, id, request, release))
     if (checked.isErr()) return err(checked.error)
@@ -111,12 +112,13 @@ export class EntryService extends Service {
       const all = await this.list(kind, place)
       if (all.isErr()) return err(all.error)
       const hasSetCommand = Object.values(kind.fields).some(({flag, isFixed}) => flag !== undefined && isFixed !== true)
-      if (all.value.some((entry) => isNamed(kind, entry, id)))
+      if (all.value.some((entry) => isNamed(kind, entry, id))) {
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
           isDefinite: true,
           ...(hasSetCommand && {hint: prose`To change it: ${homelab`proxmox ${kind.topic.split(' ')} set ${id}`}`}),
           details: {id},
         })
+      }
       return ok(plan)
     }
 
@@ -146,10 +148,11 @@ export class EntryService extends Service {
     const deleted = unset.filter((name) => resets[name] === undefined)
     const deletion = await this.entries.unsetParameters(requestOf({}), deleted, release.value)
     const changes = {...parameters, ...resets, ...deletion}
-    if (Object.keys({...changes, ...secrets}).length === 0)
+    if (Object.keys({...changes, ...secrets}).length === 0) {
       return fail('usage', 'nothing to change', {
         hint: prose`See: ${homelab`proxmox ${kind.topic.split(' ')} set --help`}`,
       })
+    }
     const all = {...repeatedFrom(kind, entry, unset), ...changes}
     const request = await this.entries.withDigest(requestOf({...all, ...secrets}), row, release.value)
     const before = Object.fromEntries(

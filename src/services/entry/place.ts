@@ -52,8 +52,9 @@ export class PlaceService extends Service {
    */
   firewall({group, guest, node}: PlaceChoice, rules = false): ResultAsync<Place, Failure> {
     const end = rules ? '/firewall/rules' : '/firewall'
-    if ([group, guest, node].filter((scope) => scope !== undefined).length > 1)
+    if ([group, guest, node].filter((scope) => scope !== undefined).length > 1) {
       return failAsync('usage', 'only one of --guest, --node and --group can be used')
+    }
     if (group !== undefined) return okAsync({base: '/cluster/firewall/groups/{group}', values: {group}})
     if (node !== undefined) return this.node(node).map((name) => ({base: `/nodes/{node}${end}`, values: {node: name}}))
     if (guest === undefined) return okAsync({base: `/cluster${end}`, values: {}})

@@ -101,8 +101,9 @@ export class FileTransfers extends Service {
     if (task.isErr()) return err(await this.withRemains(arrival, task.error))
     const now = await this.findExisting(arrival)
     if (now.isErr()) return err({...now.error, upid})
-    if (now.value === undefined)
+    if (now.value === undefined) {
       return fail('task-failed', `the task ended with OK, but ${label} does not exist`, {upid})
+    }
     return checkSize(arrival, now.value, upid).map((stored) => ({
       ...fileFrom(stored, place),
       changed: true,

@@ -91,8 +91,9 @@ export class VolumeFileService extends Service {
     const {files, unread, unseen} = listed.value
     const [only, another] = findFilesByName(files, desired)
     if (only !== undefined && another === undefined) return ok(only)
-    if (only === undefined)
+    if (only === undefined) {
       return err(unread[0] ?? {...notFound(content, desired, files), isDefinite: unseen.length === 0})
+    }
     const found = findFilesByName(files, desired)
     return fail(
       'ambiguous-name',

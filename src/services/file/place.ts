@@ -116,8 +116,9 @@ export function checkNodeAndStorage(
   resources: ClusterResources,
   {node, storage}: PlacementRequest,
 ): Failure | undefined {
-  if (node !== undefined && !resources.nodes.some((nodeEntry) => nodeEntry.node === node))
+  if (node !== undefined && !resources.nodes.some((nodeEntry) => nodeEntry.node === node)) {
     return nodeNotFound(node, resources.nodes)
+  }
   if (node !== undefined && !onlineNodes(resources).has(node)) {
     return failure('node-offline', `node ${node} is offline`, {
       hint: prose`To see which nodes are online: ${homelab`proxmox node list`}`,
@@ -154,8 +155,9 @@ function noPlace(
   const first = resources.storages.find(
     (nodeStorage) => nodeStorage.storage === storage && (node === undefined || nodeStorage.node === node),
   )
-  if (first === undefined)
+  if (first === undefined) {
     return failure('refused', `no active storage for ${plural}${where}`, {hint, details: {reason: 'storage-content'}})
+  }
   if (holdsFiles(first, content)) {
     return failure('refused', `storage "${storage}" is not active${where === '' ? ' on any node' : where}`, {
       hint: prose`Check the mount and its server. To list storages: ${homelab`proxmox storage list`}`,

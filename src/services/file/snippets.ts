@@ -53,10 +53,11 @@ export function planSnippetUpload(
   // Snippets often contain secrets, and only root reads them.
   const mode = executable ? '700' : '600'
   return safeTry(async function* () {
-    if (!PLAIN_NAME.test(name))
+    if (!PLAIN_NAME.test(name)) {
       return fail('usage', `invalid snippet name "${name}"`, {
         hint: 'Use --name with letters, digits, ".", "-" and "_"',
       })
+    }
     const {storages} = yield* pve.repository(Inventory).resources('storage')
     // The storages of a node are still listed as available for minutes after it went offline.
     const {members} = yield* pve.repository(Inventory).status()
@@ -65,8 +66,9 @@ export function planSnippetUpload(
     const volume = `${storage}:snippets/${name}`
     const path = `/storage/${storage}`
     const permissions = yield* pve.repository(AccessRepository).permissions(path)
-    if (!hasPrivilege(permissions, path, 'Datastore.Allocate'))
+    if (!hasPrivilege(permissions, path, 'Datastore.Allocate')) {
       return fail('permission', `uploading a snippet needs Datastore.Allocate on ${path}`)
+    }
 
     const nodes: string[] = []
     for (const node of targets) {
@@ -84,18 +86,20 @@ export function planSnippetUpload(
       const existing = /^[\da-f]{64}/m.exec(found)?.[0]
       const differs = existing !== undefined && existing !== checksum
       if (differs && request.keepsExisting === true) continue
-      if (differs && !force)
+      if (differs && !force) {
         return fail('already-exists', `${volume} on ${node} has other content`, {
           hint: 'Use --name, or replace it with --force',
         })
+      }
       if (existing !== checksum || (executable && !/^executable$/m.test(found))) nodes.push(node)
     }
 
     const preview: SnippetUpload = {volume, nodes, skipped, executable, changed: nodes.length > 0}
     const apply = () =>
       safeTry(async function* () {
-        for (const node of nodes)
+        for (const node of nodes) {
           yield* await ssh(node, nodeCommand('writeSnippet', volume, mode, checksum), Buffer.from(text))
+        }
         return ok(preview)
       })
     return ok(makePlan({preview, changes: preview.changed, apply}))
@@ -111,20 +115,23 @@ function chooseTargets(
   const named = storages
     .filter(({node, storage}) => node === (request.node ?? node) && storage === (request.storage ?? storage))
     .toSorted((a, b) => a.storage.localeCompare(b.storage, 'en'))
-  if (named.length === 0)
+  if (named.length === 0) {
     return fail('not-found', 'no such storage or node', {hint: prose`See: ${homelab`proxmox storage list`}`})
+  }
   const nodes = [...new Set(named.map(({node}) => node))]
-  if (nodes.every((node) => offline.has(node)))
+  if (nodes.every((node) => offline.has(node))) {
     return fail('node-offline', `cannot upload to an offline node: ${nodes.join(', ')}`, {
       hint: prose`See: ${homelab`proxmox cluster status`}`,
     })
+  }
   const isReachable = ({available, node}: NodeStorage) => available && !offline.has(node)
   const usable = named.filter(
     (entry) => isReachable(entry) && holdsFiles(entry, 'snippets') && PLAIN_NAME.test(entry.storage),
   )
   const chosen = usable.find(({shared}) => shared) ?? usable[0]
-  if (chosen === undefined)
+  if (chosen === undefined) {
     return fail('refused', 'no available storage accepts snippets', {hint: enableContentHint(named, 'snippets')})
+  }
   const {storage} = chosen
   const copies = chosen.shared ? [chosen] : named.filter((entry) => entry.storage === storage)
   return ok({

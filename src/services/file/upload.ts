@@ -180,8 +180,9 @@ export class FileUploadService extends Service {
     sinceMs: number,
     options: ApplyOptions,
   ): Promise<Result<TransferredFile | string, Failure>> {
-    if (failed.kind === 'interrupted' && failed.details?.sent === false)
+    if (failed.kind === 'interrupted' && failed.details?.sent === false) {
       return err({...failed, message: `${failed.message}. Nothing was stored`})
+    }
     if (failed.kind !== 'outcome-unknown') return err(failed)
     const {before, name, place, receiver = place.node, sizeBytes} = upload
     const isOurs = async (log: readonly string[], task: TaskSummary): Promise<boolean> =>
@@ -193,8 +194,9 @@ export class FileUploadService extends Service {
     const upid = found.find((taskId) => taskId !== undefined)
     if (upid !== undefined) return ok(upid)
     const existing = (await this.arrivals.findExisting(upload)).unwrapOr(undefined)
-    if (existing?.sizeBytes === sizeBytes && existing.createdAt !== before?.createdAt)
+    if (existing?.sizeBytes === sizeBytes && existing.createdAt !== before?.createdAt) {
       return ok({...fileFrom(existing, place), changed: true})
+    }
     return err({
       ...failed,
       message: `${failed.message}. Neither its task nor the file was found, so most likely nothing was stored`,
@@ -221,8 +223,9 @@ export class FileUploadService extends Service {
     const path = `/storage/${place.storage}`
     const paths = await this.access.permissions(path)
     const privileges = paths.map((all) => all[path]).unwrapOr(undefined)
-    if (paths.isErr() || (typeof privileges === 'object' && privileges !== null && PRIVILEGE in privileges))
+    if (paths.isErr() || (typeof privileges === 'object' && privileges !== null && PRIVILEGE in privileges)) {
       return undefined
+    }
     return failure('permission', `you are not allowed to upload files to storage ${place.storage}`, {
       hint: `This needs the privilege ${PRIVILEGE} on ${path}. A token with privilege separation needs it in addition to its user`,
       details: {reason: 'privilege-missing', path, privileges: [PRIVILEGE]},

@@ -72,15 +72,17 @@ export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): Resul
   const {node} = change.guest
   return safeTry(async function* () {
     // A line break would start another setting in the guest's configuration file.
-    for (const [key, value] of Object.entries(change.set))
+    for (const [key, value] of Object.entries(change.set)) {
       if (/\p{Cc}/u.test(value)) return fail('usage', `${key} contains a control character`, {details: {field: key}})
+    }
     yield* checkPrivileges(pve, change)
     const obstacle = await shellObstacle(node, ssh)
     if (obstacle !== undefined) return err(rootRefusal(change, obstacle.reason, obstacle.hint))
     for (const [key, value] of Object.entries(change.set)) {
       const path = /^mp\d+$/.test(key) ? nodePathIn(value) : undefined
-      if (path !== undefined && (await ssh(node, nodeCommand('testPath', path))).isErr())
+      if (path !== undefined && (await ssh(node, nodeCommand('testPath', path))).isErr()) {
         return err(missingPath(key, path, node))
+      }
     }
 
     const script = change.set['hookscript']
@@ -94,8 +96,9 @@ function checkHookScript(ssh: NodeShell, node: string, volume: string): ResultAs
     details: {field: 'hookscript'},
   }
   return safeTry(async function* () {
-    if (!/^[A-Za-z][\w.-]*:snippets\/[^/]+$/.test(volume))
+    if (!/^[A-Za-z][\w.-]*:snippets\/[^/]+$/.test(volume)) {
       return fail('usage', `hookscript must be STORAGE:snippets/NAME, not "${volume}"`, help)
+    }
     const found = yield* await ssh(node, nodeCommand('inspectSnippet', volume))
     if (/^executable$/m.test(found)) return ok()
     const problem = /^[\da-f]{64}/m.test(found) ? 'is not executable' : 'does not exist'

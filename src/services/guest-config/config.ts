@@ -172,8 +172,9 @@ export class ConfigService extends Service {
     }
 
     const named = [...removals, ...Object.keys({...set, ...request.secrets}), ...(request.deleteVariables ?? [])]
-    if (named.length === 0)
+    if (named.length === 0) {
       return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --unset KEY or --revert KEY'})
+    }
     const keys = [...Object.keys(set), ...removals]
     const supported = checkNoRawLxcKey(type, keys)
     if (supported.isErr()) return errAsync(supported.error)
@@ -419,14 +420,16 @@ export class ConfigService extends Service {
   ): Promise<Pick<ConfigChange, 'cloudInitSlot' | 'noCloudInitDrive' | 'pendingCloudInit'>> {
     if (guest.type !== 'qemu' || !changes.some(({key}) => isCloudInitKey(key))) return {}
     const config = Object.fromEntries(keys.map((key) => [key, next(key)]))
-    if (cloudInitDrive(config) === undefined)
+    if (cloudInitDrive(config) === undefined) {
       return {noCloudInitDrive: true, ...defined({cloudInitSlot: cloudInitSlot(config).unwrapOr(undefined)})}
+    }
     if (
       String(next('hotplug') ?? '')
         .split(/[,;\s]+/)
         .includes('cloudinit')
-    )
+    ) {
       return {}
+    }
     return (await this.guests.status(guest)).unwrapOr('stopped') === 'stopped' ? {} : {pendingCloudInit: true}
   }
 

@@ -33,8 +33,9 @@ export class OptionCheck extends Service {
     const problems = refused.map(({option, ...rest}) => ({field: fieldName(option), option, ...rest}))
     const [first] = problems
     if (first === undefined) return ok([])
-    if (configKind(planned.type, first.option) === undefined && !isRequestParameter(first.option))
+    if (configKind(planned.type, first.option) === undefined && !isRequestParameter(first.option)) {
       return err(unknownKey(planned.type, first.option))
+    }
     const short = (text: string): string => (text.length > 60 ? `${text.slice(0, 60)}…` : text)
     const message = problems.map(
       ({field, reason, value}) => `invalid value for ${field}: "${short(value)}" (${reason})`,

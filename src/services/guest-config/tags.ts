@@ -60,8 +60,9 @@ export class TagService extends Service {
 /** The tags of these guests, the most frequent first. */
 export function tagUses(guests: readonly Guest[]): TagUse[] {
   const users = new Map<string, string[]>()
-  for (const {tags, name, vmid} of guests)
+  for (const {tags, name, vmid} of guests) {
     for (const tag of tags) users.set(tag, [...(users.get(tag) ?? []), name ?? String(vmid)])
+  }
   return [...users]
     .map(([tag, names]) => ({tag, count: names.length, guests: names}))
     .sort((a, b) => b.count - a.count || naturalOrder(a.tag, b.tag))

@@ -47,8 +47,9 @@ export class AgeService extends Service {
           .split(/[;, ]+/)
           .filter(Boolean)
         const name = config?.['name'] ?? config?.['hostname']
-        if (config !== undefined && !matches({...guest, tags, ...(name !== undefined && {name: String(name)})}))
+        if (config !== undefined && !matches({...guest, tags, ...(name !== undefined && {name: String(name)})})) {
           continue
+        }
         const created = createdAt(config?.['description'], guest.vmid)
         if (created === undefined) unknown.push(guest)
         else if (now - created > ageMs) old.push(guest)

@@ -170,8 +170,9 @@ export class DeleteService extends Service {
     // A refusal counts as gone, because a guest's permissions are deleted with it. Another name is a new guest.
     const after = await this.guests.config(guest)
     if (after.isErr() && isOutcomeUnknown(after.error)) return err({...after.error, upid})
-    if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name)
+    if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name) {
       return fail('task-failed', `${what}: the task succeeded, but the guest still exists`, {upid})
+    }
     return ok({...guestChange(guest, 'deleted', true), task: report.value})
   }
 

@@ -108,8 +108,9 @@ export class HostService extends Service {
       if (!result.ok) failures.push(result.error)
       if (host === undefined) skipped.push({name: result.target, vmid: guest.vmid, reason: remark})
       else hosts.push(host)
-      if (remark !== '' && !isOffline(guest))
+      if (remark !== '' && !isOffline(guest)) {
         warnings.push(`${host === undefined ? 'skipped ' : ''}${guestLabel(guest)}: ${remark}`)
+      }
     }
 
     const hidden = await this.hiddenGuests()

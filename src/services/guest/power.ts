@@ -73,8 +73,9 @@ export class PowerService extends Service {
       const {status} = now
       if (mustResume(verb, status)) return errAsync(resumeInstead(located, status))
       const goal = goalOf(verb, options)
-      if (status === 'stopped' && status !== goal && needsRunning(verb, located))
+      if (status === 'stopped' && status !== goal && needsRunning(verb, located)) {
         return this.planElsewhere(verb, located, options)
+      }
       const changed = REPEATABLE.has(verb) || status !== goal
       const {force, timeoutSeconds, toDisk} = options
       const nativeOptions = {

@@ -108,10 +108,11 @@ export class SshWaitService extends Service {
       if (why === 'interrupted') return fail(why, `interrupted while waiting for ${guestLabel(guest)}`)
       const hint = 'Use a longer --timeout, or connect immediately with --no-wait'
       const message = `timed out waiting for ${guestLabel(guest)}; still missing: ${missing?.text}`
-      if (missing?.port?.isUnreachable === true)
+      if (missing?.port?.isUnreachable === true) {
         return fail(why, message, {
           hint: prose`${unreachableHint(guest, request)}. If it is still booting, use a longer --timeout`,
         })
+      }
       return fail(why, message, {hint: guest.type === 'lxc' ? prose`${hint}. ${noSshServerHint(guest)}` : hint})
     }
 
@@ -167,8 +168,9 @@ export class SshWaitService extends Service {
       if (port?.ok === false && !isOverdue) return ok({text: `SSH (${port.seen})`, isAgentSilent: isSilent, port})
 
       const waitsForAgent = port === undefined || request.prefersAgent
-      if (waitsForAgent && isSilent && uptimeSeconds < AGENT_START_SECONDS)
+      if (waitsForAgent && isSilent && uptimeSeconds < AGENT_START_SECONDS) {
         return ok({text: 'the guest agent', isAgentSilent: true})
+      }
 
       if (source !== 'agent') return ok(undefined)
       // pam_nologin refuses logins until systemd removes this message, which happens after cloud-init has installed the

@@ -45,8 +45,9 @@ export class VolumeUseService extends Service {
         // The snapshot was deleted meanwhile. Callers would take `not-found` to mean that the guest is gone.
         if (config.isErr() && config.error.kind === 'not-found') continue
         const texts = Object.fromEntries(Object.entries(yield* config).map(([key, value]) => [key, String(value)]))
-        for (const reference of referencesIn(guest.type, {now: texts, next: texts}))
+        for (const reference of referencesIn(guest.type, {now: texts, next: texts})) {
           references.push({...reference, snapshot: name})
+        }
       }
 
       return ok(references)
@@ -84,7 +85,9 @@ export class VolumeUseService extends Service {
           .filter(({key, volume}) => !key.startsWith('unused') || ownerOf(volume) === guest.vmid)
           .filter((reference) => volumes.some((volume) => refersTo(reference, volume)))
         users.push(...disks.map(({key, snapshot}) => ({...guestOnNode(guest), key, ...defined({snapshot})})))
-      } else if (result.error.kind !== 'not-found') unknown.push({guest, failure: result.error})
+      } else if (result.error.kind !== 'not-found') {
+        unknown.push({guest, failure: result.error})
+      }
     }
 
     return {users, unknown}

@@ -185,8 +185,13 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
   const earlier = new Map(before.resources.map((resource) => [resource.id, resource]))
   const later = new Map(after.resources.map((resource) => [resource.id, resource]))
   const ids = new Set([...earlier.keys(), ...later.keys()])
-  if (ids.size === 0 && watch.id !== undefined && (before.covers(watch.id) ? !after.covers(watch.id) : watch.isWritten))
+  if (
+    ids.size === 0 &&
+    watch.id !== undefined &&
+    (before.covers(watch.id) ? !after.covers(watch.id) : watch.isWritten)
+  ) {
     ids.add(watch.id)
+  }
 
   return [...ids].map((id) => {
     const [old, current] = [earlier.get(id), later.get(id)]

@@ -58,8 +58,9 @@ export class HistoryUndoService extends Service {
       const reader = yield* readers.open()
       const changes = record.changes.filter((change) => !isPartOfCreation(change, record))
       const reversals: Reversal[] = []
-      for (const result of await inParallel(changes, (change) => reversalOf(change, onConflict, reader)))
+      for (const result of await inParallel(changes, (change) => reversalOf(change, onConflict, reader))) {
         reversals.push(yield* result)
+      }
       const conflicts = compact(reversals.map(({conflict}) => conflict))
       if (onConflict === 'fail' && conflicts.length > 0) return conflictFailure(record, conflicts)
 
@@ -88,16 +89,19 @@ function reversalOf(
 ): ResultAsync<Reversal, Failure> {
   const {after, before, state, title} = change
   const lost = (change.secrets ?? []).map((name) => `the secret "${name}" cannot be restored`)
-  if (change.replacedData === true)
+  if (change.replacedData === true) {
     lost.push('the contents of its disks were replaced, and only its settings are reverted')
+  }
   return safeTry(async function* () {
-    if (kindNamed(change.kind) === undefined)
+    if (kindNamed(change.kind) === undefined) {
       return ok({change, skipped: ['it was recorded by a newer version of homelab']})
+    }
     if (state === 'unreadable') return ok({change, skipped: ['the login could not read the earlier settings']})
     const kind = kindOf(change)
     const present = yield* kind.read(reader, change.id)
-    if (present !== undefined && kind.isReplaced?.(after ?? before ?? {}, present.settings) === true)
+    if (present !== undefined && kind.isReplaced?.(after ?? before ?? {}, present.settings) === true) {
       return ok({change, skipped: [`its ID now belongs to another ${kind.noun}, which is left alone`]})
+    }
     const keys = before !== undefined && after !== undefined ? changedKeys(before, after) : undefined
     const found = conflictIn(change, present, yield* kind.comparer(reader))
     if (found === undefined) return ok({change, desired: restoring(change, before, keys), skipped: lost})
@@ -105,8 +109,9 @@ function reversalOf(
     const differences = settingDifferences(kind, found.keys, after ?? before ?? {}, present?.settings ?? {})
     const conflict = {resource: title, message: found.message, ...(differences.length > 0 && {differences})}
     // Reverting an update must not bring back a resource that someone has deleted.
-    if (onConflict === 'overwrite' && (present !== undefined || keys === undefined))
+    if (onConflict === 'overwrite' && (present !== undefined || keys === undefined)) {
       return ok({change, conflict, desired: restoring(change, before, keys), skipped: lost})
+    }
     const uncontested = found.keys.length === 0 ? undefined : keys?.filter((key) => !found.keys.includes(key))
     const desired = uncontested && restoring(change, before, uncontested)
     return ok({change, conflict, ...defined({desired}), skipped: [...lost, conflictText(conflict)]})
@@ -128,18 +133,21 @@ function conflictIn(
   const isAsBefore =
     before === undefined ? present === undefined : present !== undefined && differingFrom(before).length === 0
   if (isAsBefore) return undefined
-  if (state === 'unconfirmed')
+  if (state === 'unconfirmed') {
     return {
       message: 'the command did not see its result, so someone else may have made these changes',
       keys: differingFrom(before),
     }
-  if (after === undefined)
+  }
+  if (after === undefined) {
     return present && {message: 'was created again with other settings', keys: differingFrom(before)}
+  }
   if (present === undefined) return {message: 'was deleted since', keys: []}
 
   const changedSince = differingFrom(after)
-  if (before === undefined)
+  if (before === undefined) {
     return changedSince.length === 0 ? undefined : {message: 'was changed since it was created', keys: changedSince}
+  }
   const contested = changedKeys(before, after).filter(
     (key) => changedSince.includes(key) && differingFrom(before).includes(key),
   )

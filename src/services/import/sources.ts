@@ -106,10 +106,11 @@ export class ImportSourceService extends Service {
     const storage = location[0]?.storage ?? ''
     const nodes = location.flatMap(({available, node}) => (available ? [node] : [])).sort(naturalOrder)
     const isNamed = wanted?.startsWith(`${storage}:`)
-    if (nodes[0] !== undefined)
+    if (nodes[0] !== undefined) {
       return this.sources
         .list(nodes[0], storage, {isNamed})
         .map((sources) => sources.map((source) => ({...source, nodes})))
+    }
     return fail('refused', `storage "${storage}" is not active`, {
       hint: prose`For the reason: ${homelab`proxmox storage show ${storage}`}`,
       details: {reason: 'storage-inactive', storage},

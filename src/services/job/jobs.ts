@@ -220,8 +220,9 @@ export class BackupJobService extends Service {
   #gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
     const gates: ResultAsync<void, Failure>[] = []
     if (fleecing !== undefined) gates.push(this.releases.require('fleecing', '8.2', 'Omit --fleecing'))
-    if (notificationMode !== undefined)
+    if (notificationMode !== undefined) {
       gates.push(this.releases.require('--notification-mode', '8.2', 'Use --mailto and --mail-notification instead'))
+    }
     return ResultAsync.combine(gates).map(() => undefined)
   }
 

@@ -32,10 +32,11 @@ export function jobWarnings(
     node === undefined || vmids === undefined
       ? []
       : guestsOfJob(selection, guests).filter((guest) => guest.node !== node)
-  if (elsewhere.length > 0)
+  if (elsewhere.length > 0) {
     warnings.push(
       `not backed up, because the job is restricted to ${node ?? ''}: ${elsewhere.map((guest) => guest.name ?? guest.vmid).join(', ')}`,
     )
+  }
   if (job.storage === undefined) return ok(warnings)
   const places = storages.filter(({storage}) => storage === job.storage)
   if (!places.some(({content}) => content.includes('backup'))) {

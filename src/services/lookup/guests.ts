@@ -146,8 +146,9 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
   return Result.combine([Result.combine(targets.names.map(named)), selector]).andThen(([chosen, matches]) => {
     const desired = (guest: Guest): boolean => targets.templates === true || !guest.template
     const selected = guests.filter((guest) => matchesType(guest, type) && desired(guest) && matches(guest)).sort(byVmid)
-    if (targets.selectors.length > 0 && selected.length === 0 && targets.allowEmpty !== true)
+    if (targets.selectors.length > 0 && selected.length === 0 && targets.allowEmpty !== true) {
       return err(noMatch(type, targets.selectors))
+    }
     return ok([...new Map([...chosen, ...selected].map((guest) => [guest.vmid, guest])).values()])
   })
 }
@@ -178,8 +179,9 @@ export function resolveGuest(
   const own = found.filter((guest) => matchesType(guest, type))
   const [guest, another] = own
   // The type of guest can decide between two equal names, but not between a name and another guest's VMID.
-  if (guest !== undefined && found.length > 1 && found.some(({vmid}) => vmid === vmidIn(nameOrId)))
+  if (guest !== undefined && found.length > 1 && found.some(({vmid}) => vmid === vmidIn(nameOrId))) {
     return err(ambiguousGuest(nameOrId, found))
+  }
   if (another !== undefined) return err(ambiguousGuest(nameOrId, own, type))
   if (guest !== undefined) return ok(guest)
 

@@ -139,8 +139,9 @@ export class Inventory extends ClusterRepository {
     const known = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
     const answered = lists.filter((_, index) => read[index]?.isOk())
     const guests = new Map([...known].filter(([, guest]) => !has(answered, guest)))
-    for (const guest of read.flatMap((list) => list.unwrapOr([])))
+    for (const guest of read.flatMap((list) => list.unwrapOr([]))) {
       guests.set(guest.vmid, withReported(guest, known.get(guest.vmid)))
+    }
     return {...resources, guests: [...guests.values()]}
   }
 }

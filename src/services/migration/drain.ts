@@ -324,8 +324,9 @@ function unitsOf(steps: readonly MoveStep[]) {
   const units: {vmids: number[]; after: readonly number[]; steps: MoveStep[]}[] = []
   for (const step of steps) {
     const unit = units.find(({vmids}) => vmids.some((vmid) => step.with?.includes(vmid)))
-    if (unit === undefined) units.push({vmids: [step.vmid], after: [], steps: [step]})
-    else {
+    if (unit === undefined) {
+      units.push({vmids: [step.vmid], after: [], steps: [step]})
+    } else {
       unit.vmids.push(step.vmid)
       unit.steps.push(step)
     }

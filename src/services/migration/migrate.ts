@@ -179,8 +179,9 @@ export class MigrateService extends Service {
     // The task of an HA guest only queues the migration.
     const isQueued = sent.value.split(':')[5] === 'hamigrate'
     if (isQueued || waitOptions.detach === true) await guard.leaveUnwatched()
-    if (waitOptions.detach === true)
+    if (waitOptions.detach === true) {
       return ok({...guestChange(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
+    }
     waitOptions.onStep?.({text: what})
     const ended = await guard.waitOk(sent.value, what)
     if (ended.isErr()) return err(ended.error)

@@ -72,8 +72,9 @@ export class ReturnService extends Service {
     const ready = await this.watch.ready(node)
     const journal = read.value
     // Without a journal there is nothing to move, so it does not matter whether moves are possible.
-    if (ready.isErr() && (journal !== undefined || exitCodeOf(ready.error) !== EXIT_CODES.refused))
+    if (ready.isErr() && (journal !== undefined || exitCodeOf(ready.error) !== EXIT_CODES.refused)) {
       return err(ready.error)
+    }
     if (journal === undefined) {
       const nothing = {moves: [], starts: [], blocked: [], home: [], gone: [], byHa: []}
       const preview = {node, known: false, maintenance: false, ...nothing}
@@ -87,8 +88,9 @@ export class ReturnService extends Service {
     const facts = await this.facts.read(({vmid}) => vmids.has(vmid))
     return facts.andThen((known) => {
       const maintenance = journal.maintenance === true
-      if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
+      if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry))) {
         return err(maintained(node))
+      }
       const policy = this.returnPolicy()
       const ready = maintenance ? withMaintenance(known, node, false) : known
       const wanted = haReturns(ready, node)
@@ -142,8 +144,9 @@ export class ReturnService extends Service {
   ): Promise<Result<Returned, Failure>> {
     const {blocked, byHa, node} = plan
     const actsHa = plan.maintenance || byHa.length > 0
-    if (blocked.length > 0 && plan.moves.length + plan.starts.length + back.length === 0 && !actsHa)
+    if (blocked.length > 0 && plan.moves.length + plan.starts.length + back.length === 0 && !actsHa) {
       return err(allBlocked(plan))
+    }
     const taken = JournalKeeper.take(this.settings.journals(node), remaining(journal, plan, this.settings.run))
     if (taken.isErr()) return err(taken.error)
     const keeper = taken.value
@@ -219,8 +222,9 @@ export class ReturnService extends Service {
     if (before.isErr()) return err(before.error)
     const ended = maintenance ? await mode.set(node, false) : ok(undefined)
     // The failure does not matter if the maintenance mode has already ended.
-    if (ended.isErr() && before.value.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
+    if (ended.isErr() && before.value.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry))) {
       return err(ended.error)
+    }
     const vmids = new Set(byHa.map(({vmid}) => vmid))
     const moved = await mode.moved(node, 'back', vmids, waitOptions)
     if (moved.isErr()) return err(moved.error)

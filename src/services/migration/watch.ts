@@ -111,11 +111,12 @@ export class DrainWatch extends Service {
     const guest = found.value.guests.find(({vmid}) => vmid === who.vmid)
     if (guest === undefined) return unknown(failed, 'and it is missing from the list of guests')
     const node = found.value.nodes.find((nodeEntry) => nodeEntry.node === guest.node)
-    if (node?.status !== 'online')
+    if (node?.status !== 'online') {
       return unknown(
         failed,
         `and its node ${guest.node} ${node?.status === 'offline' ? 'is offline' : 'does not respond'}`,
       )
+    }
     if (guest.lock !== undefined && failed.kind !== 'locked') return unknown(failed, `and it is locked (${guest.lock})`)
     const status = await this.guests.status(guest)
     if (status.isErr()) return unknown(failed, `and its status is unknown: ${status.error.message}`)

@@ -129,12 +129,13 @@ export class NodeInfoService extends Service {
   select(names: readonly string[]): ResultAsync<string[], Failure> {
     return this.cluster.resources('node').andThen((resources) => {
       const known = resources.nodes.map(({node}) => node).sort(naturalOrder)
-      if (names.length === 0)
+      if (names.length === 0) {
         return okAsync(
           known.filter((name) =>
             resources.nodes.some((nodeEntry) => nodeEntry.node === name && nodeEntry.status === 'online'),
           ),
         )
+      }
       for (const name of names) {
         const checked = checkNode(name, undefined, resources)
         if (checked.isErr()) return errAsync(checked.error)

@@ -41,8 +41,9 @@ export class NodeRepositoriesService extends Service {
         const warnings = unreplaced.map(
           (url) => `${node} will get no updates from ${url}: Proxmox VE offers no replacement`,
         )
-        if (changed && subscription.status === 'active')
+        if (changed && subscription.status === 'active') {
           warnings.push(`${node} has an active subscription, so it could keep using the enterprise repository`)
+        }
         // Enable first, so that an interrupted switch never leaves the node without a repository. Proxmox VE appends new entries,
         // so the indexes of the enterprise entries stay valid.
         const steps = [

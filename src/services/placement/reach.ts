@@ -152,8 +152,9 @@ export class ReachCheck extends Service {
     for (const device of devices) {
       const known = (await this.listMappings(device.kind)).unwrapOr<ResourceMapping[]>([])
       const mapping = known.find(({id}) => id === device.mapping)
-      if (mapping !== undefined && !mapping.nodes.includes(node))
+      if (mapping !== undefined && !mapping.nodes.includes(node)) {
         return `no mapped device for ${device.key} (${mappingId(device)})`
+      }
     }
 
     for (const volume of snippets) {
@@ -180,8 +181,9 @@ export class ReachCheck extends Service {
     const storage = storageOf(volume)
     if (storage === undefined) return undefined
     const listed = await this.storages.volumes(node, storage, {content: 'snippets'}, NAMED)
-    if (listed.isErr())
+    if (listed.isErr()) {
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
+    }
     if (listed.value.some((entry) => entry.volume === volume)) return undefined
     const state = (await this.storages.assumed(node).unwrapOr([])).find((entry) => entry.storage === storage)
     if (state === undefined || isUnlisted(state.content, volume)) return undefined

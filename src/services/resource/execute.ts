@@ -147,8 +147,9 @@ function requireUnchanged(planned: Change, change: Change, {reader}: PlanContext
   const conflict = (what: string) =>
     fail('digest-changed', `${what} since the plan was made`, {hint: 'Run the command again to see the new plan'})
   return kind.comparer(reader).andThen((canonical) => {
-    if (change.present === undefined)
+    if (change.present === undefined) {
       return change.action === 'finish' || isPart ? ok(undefined) : conflict('it was deleted')
+    }
     if (planned.present === undefined) return conflict('someone else has created it')
     const [before, now] = [stateOf(planned.present), stateOf(change.present)]
     const changed = change.keys.find((key) => canonical(key, before[key]) !== canonical(key, now[key]))

@@ -49,7 +49,8 @@ async function willExist(target: Reference, {changes, reader}: PlanContext): Pro
   if (planned !== undefined) return ok(planned.action !== 'delete')
   if (target.kind !== 'guest') return kindOf(target).read(reader, target.id).map(Boolean)
   // A new guest without a VMID in its file can get any VMID.
-  if (changes.some((change) => isGuest(change) && change.action === 'create' && !/^\d+$/.test(change.id)))
+  if (changes.some((change) => isGuest(change) && change.action === 'create' && !/^\d+$/.test(change.id))) {
     return ok(true)
+  }
   return guestRow(reader, target.id).map(Boolean)
 }

@@ -73,8 +73,9 @@ export class RevertService extends Service {
     let hasWritten = false
     for (let poll = 1; ; poll++) {
       let result: Result<void, Failure> = ok(undefined)
-      for (const desired of goals.filter((goal) => goal.length > 0))
+      for (const desired of goals.filter((goal) => goal.length > 0)) {
         result = await this.restore(desired, settings, () => (hasWritten = true))
+      }
       const isWaiting = inFlight === 'last' || (inFlight === 'only' && !hasWritten)
       const goesOn = result.isOk() ? isWaiting : isOutcomeUnknown(result.error)
       if (!goesOn || poll === POLLS) return result.map(() => (hasWritten ? 'undone' : 'unchanged'))

@@ -137,8 +137,9 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
   const {refusals = []} = assessment
   // Fail an undo that is only temporarily refused. Otherwise its change would be recorded as undone.
   const mustWait = context.isUrgent !== true && refusals.some(({failure}) => isTemporary(failure))
-  if (context.undoOf !== undefined && refusals.length > 0 && !mustWait)
+  if (context.undoOf !== undefined && refusals.length > 0 && !mustWait) {
     return withoutRefused(change, comparison, assessment, context)
+  }
   const replaced =
     change.action === 'update'
       ? change.secrets.map(({field}) => `the secret replaced by ${field} cannot be restored`)

@@ -176,8 +176,9 @@ export class BootService extends Service {
     {limitMs, powerButton, signal}: Omit<BootOptions, 'execute'>,
   ): Promise<Result<'ignored' | 'obeyed', Obstacle>> {
     const {lock} = await this.guests.current(vm).unwrapOr({lock: undefined})
-    if (lock !== undefined)
+    if (lock !== undefined) {
       return err({message: 'the power button is locked during a live restore', hint: 'Test again with --full'})
+    }
 
     await powerButton?.beforePress()
     const {least, most} = SHUTDOWN_SECONDS
@@ -207,8 +208,9 @@ export class BootService extends Service {
 /** Returns the output of `INIT_STATE_SCRIPT`. Tells a systemd that is still starting not to wait for the network. */
 async function askInit(execute: BootOptions['execute']): Promise<Result<string, Failure>> {
   const answer = await execute(INIT_STATE_SCRIPT)
-  if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING)
+  if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING) {
     ignoreFailure(await execute(SKIP_NETWORK_WAIT), 'this only shortens the boot')
+  }
   return answer
 }
 

@@ -184,8 +184,9 @@ export class TestGuests extends Service {
       if (done.isErr()) {
         // The incomplete guest has no tags yet, so a later search by tag would not find it.
         const {details = {}, upid} = done.error
-        if (details.leftBehind === true && upid !== undefined && !isVmidTaken(done.error))
+        if (details.leftBehind === true && upid !== undefined && !isVmidTaken(done.error)) {
           await this.deleteRemains({type, vmid: Number(details.vmid), node: String(details.node)}, upid)
+        }
         return err(isVmidForbidden(done.error) ? withRangeHint(done.error, vmids) : done.error)
       }
 

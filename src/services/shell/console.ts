@@ -75,17 +75,19 @@ export class ConsoleService extends Service {
   openNode(name: string): ResultAsync<WaitingConsole, Failure> {
     return this.cluster.resources('node').andThen(({nodes}) => {
       const node = nodes.find((candidate) => candidate.node === name)
-      if (node === undefined)
+      if (node === undefined) {
         return errAsync(
           noSuchNode(
             name,
             nodes.map(({node: known}) => known),
           ),
         )
-      if (node.status === 'offline')
+      }
+      if (node.status === 'offline') {
         return failAsync('node-offline', `node ${name} is offline`, {
           hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
         })
+      }
       return this.consoles.openNode(name)
     })
   }

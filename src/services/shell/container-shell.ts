@@ -68,10 +68,11 @@ export class ContainerShellService extends Service {
     const {what} = waiting
     if (dialogue.result) return ok(dialogue.result)
     if (signal.aborted) return fail('interrupted', `the command in ${what} was interrupted`)
-    if (end.signal.aborted && !connection.isOpen)
+    if (end.signal.aborted && !connection.isOpen) {
       return fail('not-supported', `cannot connect to ${what}`, {
         hint: 'If there is a reverse proxy in front of Proxmox VE, let it pass WebSocket connections',
       })
+    }
     if (end.signal.aborted) {
       const problem = dialogue.hasAnswered ? `the command in ${what} did not end` : `no shell answered in ${what}`
       return fail('timeout', `${problem} within ${Math.ceil(timeoutMs / 1000)} s`)

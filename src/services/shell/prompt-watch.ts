@@ -36,10 +36,11 @@ export class PromptWatch {
       })
     const prompt = await withTimeLimit(TIMEOUT_MS, firstPrompt, signal)
     if (signal.aborted) return fail('interrupted', `left ${what}`)
-    if (prompt === undefined)
+    if (prompt === undefined) {
       return fail('unreachable', `${what} showed no prompt, so the input was not sent`, {
         hint: 'To see why, open it in a terminal without --stdin',
       })
+    }
     if (!LOGIN_PROMPT.test(prompt)) return ok()
     return fail('permission', `${what} asks for a login, so the input was not sent`, {
       hint: prose`Only root@pam with its password gets a shell at once. Add such a context, and select it with -c: ${homelab`auth login URL --user root@pam --name password --no-create-token`}`,

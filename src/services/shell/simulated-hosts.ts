@@ -43,8 +43,9 @@ async function readInput(input: NonNullable<RemoteCommand['input']>): Promise<Re
   for await (const chunk of input) {
     const bytes = Buffer.from(chunk)
     length += bytes.length
-    if (length > MAX_SIMULATED_INPUT)
+    if (length > MAX_SIMULATED_INPUT) {
       return err(notSimulated(`send more than ${MAX_SIMULATED_INPUT / 1024} KiB to a guest`))
+    }
     chunks.push(bytes)
   }
 

@@ -84,8 +84,9 @@ export class SnapshotCreateService extends Service {
       const state = yield* readSnapshotState(this.pve, listed)
       const {config, guest, set, status} = state
       const existing = set.snapshots.find((snapshot) => snapshot.name === name)
-      if (request.keepExisting === true && existing !== undefined && existing.snapState === undefined)
+      if (request.keepExisting === true && existing !== undefined && existing.snapState === undefined) {
         return ok(planToKeep(guest, status, existing))
+      }
 
       const ramFailure = memoryObstacle(guest, config, status)
       if (request.ram === 'required' && ramFailure !== undefined) return err(ramFailure)

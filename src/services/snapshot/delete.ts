@@ -244,8 +244,9 @@ function withRemedy(
   const again = homelab`proxmox snapshot delete ${guest.vmid} ${name} --force`
   const lockName = lock === undefined ? undefined : String(lock)
   const steps: Prose[] = []
-  if (lockName !== undefined)
+  if (lockName !== undefined) {
     steps.push(prose`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
+  }
   if (left !== undefined && !forced) steps.push(prose`To remove it from the configuration anyway: ${again}`)
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {

@@ -184,14 +184,16 @@ export class SnapshotRollbackService extends Service {
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
     const tool = topicOf(guest.type)
     const steps: Prose[] = []
-    if (lock !== undefined)
+    if (lock !== undefined) {
       steps.push(
         prose`The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: ${homelab`proxmox ${tool} unlock ${guest.vmid}`}, then roll back again`,
       )
-    if (stopped)
+    }
+    if (stopped) {
       steps.push(
         prose`The guest was stopped for the rollback. To start it: ${homelab`proxmox ${tool} start ${guest.vmid}`}`,
       )
+    }
     if (failed.hint !== undefined) steps.push(failed.hint)
     return {
       ...failed,

@@ -256,8 +256,9 @@ export class StorageChangeService extends Service {
 
   #supported(values: StorageValues): ResultAsync<void, Failure> {
     const gates = compact(Object.keys(values).map((option) => releaseOf(option)))
-    if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? '')))
+    if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? ''))) {
       gates.push({what: 'content "import"', since: '8.3'})
+    }
     return gates.reduce<ResultAsync<void, Failure>>(
       (before, {since, what}) =>
         before.andThen(() => this.releases.require(what, since, 'Omit this option on this server')),
@@ -268,8 +269,9 @@ export class StorageChangeService extends Service {
 
 /** Explains why a node cannot log in to an ESXi host. Proxmox VE cannot pin its certificate, so a self-signed one fails. */
 function explainEsxiLogin(failed: Failure): Failure {
-  if (/incorrect user ?name or password/i.test(failed.message))
+  if (/incorrect user ?name or password/i.test(failed.message)) {
     return {...failed, kind: 'authentication', hint: 'Check --username and the password of the ESXi host'}
+  }
   if (!/verify certificate|certificate.verify.failed/i.test(failed.message)) return failed
   return {
     ...failed,
@@ -336,11 +338,12 @@ function possibleChange(
     }
 
     const canChange = option === 'server' || known.changeable.includes(option)
-    if (known.fixed.includes(option) || (known.required.includes(option) && (remove.includes(option) || !canChange)))
+    if (known.fixed.includes(option) || (known.required.includes(option) && (remove.includes(option) || !canChange))) {
       return fail('refused', `${option} of storage "${definition.storage}" cannot change`, {
         hint: `Remove the storage and add it again with the right ${option}; its contents are kept`,
         details: {field: option, storage: definition.storage},
       })
+    }
   }
 
   return checkStorageValues(type, isDescribed ? known : withNewerContent(known, values), values)

@@ -128,20 +128,24 @@ export class PoolGuard extends Service {
     const content = type === 'qemu' ? 'images' : 'rootdir'
     const states = await this.pve.repository(NodeStorageRepository).list(node, [content]).unwrapOr([])
     for (const state of states) {
-      if (isThick(state)) this.#pools.delete(state.storage)
-      else if (volumes === 'unknown' && !this.#pools.has(state.storage))
+      if (isThick(state)) {
+        this.#pools.delete(state.storage)
+      } else if (volumes === 'unknown' && !this.#pools.has(state.storage)) {
         this.#pools.set(state.storage, new PoolWatch(0, 0))
+      }
     }
 
     const now = this.clock.now()
     for (const [storage, pool] of this.#pools) {
       // An inactive storage reports 0 for all figures.
       const {freeBytes, totalBytes = 0} = states.find((state) => state.storage === storage) ?? {}
-      if (freeBytes !== undefined && totalBytes > 0) pool.add(freeBytes)
-      else if (volumes !== 'unknown' && this.options.signal?.aborted !== true)
+      if (freeBytes !== undefined && totalBytes > 0) {
+        pool.add(freeBytes)
+      } else if (volumes !== 'unknown' && this.options.signal?.aborted !== true) {
         this.#warn(
           `could not read the free space of ${this.#label(storage)} during the task. Check that it is not full`,
         )
+      }
       const intervalMs = pool.isStoppable ? INTERVAL_MS.stoppable : INTERVAL_MS.other
       this.#nextReadMs = Math.min(this.#nextReadMs, now + intervalMs)
     }
@@ -167,8 +171,9 @@ export class PoolGuard extends Service {
     if (found === undefined || this.#shortage !== undefined) return
     const [storage, {freeBytes}] = found
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
-    if (stopped.isOk()) this.#shortage = {storage, freeBytes}
-    else {
+    if (stopped.isOk()) {
+      this.#shortage = {storage, freeBytes}
+    } else {
       const text = `${this.#label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
       // Warnings are printed when the command ends, which is too late for this one.
       this.#warn(text, this.options.onNote)

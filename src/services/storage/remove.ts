@@ -142,8 +142,9 @@ export class StorageRemovalService extends Service {
     resources: ClusterResources,
     bounds: Bounds,
   ): Promise<{readonly volumes: readonly Volume[]; readonly unseen: readonly Prose[]}> {
-    if (!definition.enabled)
+    if (!definition.enabled) {
       return {volumes: [], unseen: [`storage "${definition.storage}" is disabled, so its contents cannot be listed`]}
+    }
     const places = listableStorages([definition], resources)
     const dead = resources.nodes
       .filter(
@@ -195,11 +196,12 @@ function obstacleOf(removal: StorageRemoval): Failure | undefined {
     ...storages.map((name) => `storage "${name}"`),
   ]
   const force = 'or remove it anyway with --force: its contents are kept, but can no longer be used'
-  if (users.length > 0)
+  if (users.length > 0) {
     return failure('refused', `storage "${storage}" is used by ${users.join(', ')}`, {
       hint: `Move the disks, remove the media and change the jobs first, ${force}`,
       details: {reason: 'in-use', storage, guests, backupJobs, replicationJobs, storages},
     })
+  }
   return unknown.length === 0
     ? undefined
     : failure('refused', `cannot check whether storage "${storage}" is used: ${unknown.join('; ')}`, {

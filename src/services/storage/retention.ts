@@ -162,8 +162,9 @@ export class RetentionService extends Service {
       } else if (backups.isOk()) {
         const zone = await this.pve.repository(NodeRepository).timeZone(node).unwrapOr('UTC')
         const run = {time: nextRunMs / 1000, timeZone: isTimeZone(zone) ? zone : 'UTC'}
-        for (const backup of lostBackups(backups.value, old, after.value, run))
+        for (const backup of lostBackups(backups.value, old, after.value, run)) {
           lost.set(`${place} ${backup.volume}`, backup)
+        }
       } else if (keepsLess(after.value, old)) {
         const reason = `they cannot be listed (${backups.error.message})`
         warnings.set(place, `backups on ${place} may be deleted: the new retention policy keeps less, and ${reason}`)

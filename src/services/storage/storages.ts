@@ -205,8 +205,9 @@ export class StorageService extends Service {
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined || !state.enabled) return okAsync<StorageOnNode, Failure>({node, state: 'disabled'})
       const {active, freeBytes, isAssumed, totalBytes, usedBytes} = state
-      if (isAssumed)
+      if (isAssumed) {
         return nodeStorages.volumes(node, storage, {}, NAMED).map((): StorageOnNode => ({node, state: 'active'}))
+      }
       // An inactive storage only reports zeros.
       if (!active) return this.whyInactive(storage, node)
       return okAsync<StorageOnNode, Failure>({
@@ -336,8 +337,12 @@ function overallAvailability(availableNodes: number, allNodes: number): StorageR
 }
 
 function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; readonly usedBytes?: number} {
-  if (rows.length === 0 || rows.some(({totalBytes, usedBytes}) => totalBytes === undefined || usedBytes === undefined))
+  if (
+    rows.length === 0 ||
+    rows.some(({totalBytes, usedBytes}) => totalBytes === undefined || usedBytes === undefined)
+  ) {
     return {}
+  }
   return {
     totalBytes: rows.reduce((sum, {totalBytes = 0}) => sum + totalBytes, 0),
     usedBytes: rows.reduce((sum, {usedBytes = 0}) => sum + usedBytes, 0),

@@ -169,13 +169,14 @@ function sumOf(volumes: readonly Volume[]): VolumeSum {
 /** Guests with volumes, by VMID. */
 function guestUsages(listed: readonly Listed[], guests: readonly Guest[]): GuestUsage[] {
   const owned = new Map<number, {readonly storage: string; readonly volume: Volume}[]>()
-  for (const {storage, volumes = []} of listed)
+  for (const {storage, volumes = []} of listed) {
     for (const volume of volumes) {
       if (volume.vmid === undefined) continue
       const list = owned.get(volume.vmid)
       if (list === undefined) owned.set(volume.vmid, [{storage, volume}])
       else list.push({storage, volume})
     }
+  }
 
   const known = new Map(guests.map((guest) => [guest.vmid, guest]))
   return [...owned]

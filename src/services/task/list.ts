@@ -132,9 +132,11 @@ export class TaskListService extends Service {
     const missing: {node: string; reason: string}[] = []
     const failures: Failure[] = []
     for (const answer of requested) {
-      if (answer.listed === undefined) missing.push({node: answer.node, reason: answer.reason})
-      else if (answer.listed.isOk()) for (const task of answer.listed.value) found.set(task.upid, task)
-      else {
+      if (answer.listed === undefined) {
+        missing.push({node: answer.node, reason: answer.reason})
+      } else if (answer.listed.isOk()) {
+        for (const task of answer.listed.value) found.set(task.upid, task)
+      } else {
         failures.push(answer.listed.error)
         missing.push({node: answer.node, reason: answer.listed.error.message})
       }

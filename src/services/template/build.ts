@@ -104,10 +104,11 @@ export class TemplateBuildService extends Service {
       yield* requireImport(releases)
       const resources = yield* cluster.current({})
       const requested = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
-      if (request.vmid !== undefined && requested !== undefined && requested.length > 1)
+      if (request.vmid !== undefined && requested !== undefined && requested.length > 1) {
         return fail('usage', `--vmid is for one template, but these nodes need ${requested.length}`, {
           hint: 'Omit --vmid, or name one node',
         })
+      }
       const kept = keptTemplates(request, requested, resources)
       const targets = requested?.filter(({serves}) => !kept.some(({node}) => serves.includes(node)))
       if (kept.length > 0 && (targets ?? []).length === 0) return ok({templates: [], warnings: []})
@@ -117,8 +118,9 @@ export class TemplateBuildService extends Service {
       yield* nameTaken(name, targets, guests)
       // Templates for different nodes may share a name.
       const rivals = guests.filter(({node}) => targets?.some(({serves}) => serves.includes(node)) ?? true)
-      if (request.keepExisting === true)
+      if (request.keepExisting === true) {
         yield* checkNotNameless({name, type: 'qemu', vmid: request.vmid}, rivals, 'add --vmid or omit --if-not-exists')
+      }
       yield* await pve.service(TakenCheck).addresses(staticAddresses(boot?.network.cloudInit ?? {}), resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
       const templates = yield* await placeAll(request, checksum, targets, resources)

@@ -274,8 +274,9 @@ const NOT_OURS = 'not-built-here'
 function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
   const provenance = readProvenance(String(config['description'] ?? ''))
   const {name, vmid} = guest
-  if (provenance?.vmid === vmid && provenance.replacedAt === undefined && name !== undefined)
+  if (provenance?.vmid === vmid && provenance.replacedAt === undefined && name !== undefined) {
     return ok({guest: {...guest, name}, config, provenance})
+  }
   const why = whyNotRebuildable(provenance)
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
     hint: prose`Build a new template: ${homelab`proxmox template build IMAGE --name NAME`}`,

@@ -76,8 +76,9 @@ function masked(world: World, check: () => string): string {
   try {
     return check()
   } catch (error) {
-    if (error instanceof AuthenticationError && isAtLeast(world.release, '9.2'))
+    if (error instanceof AuthenticationError && isAtLeast(world.release, '9.2')) {
       throw new AuthenticationError('Authentication failed!')
+    }
     throw error
   }
 }

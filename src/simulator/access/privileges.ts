@@ -118,8 +118,9 @@ export class Access {
   private ofRoles(granted: readonly (readonly [roleid: string, propagate: boolean])[]): Privileges {
     const privileges = new Map<string, boolean>()
     for (const [roleid, propagate] of granted) {
-      for (const priv of rolePrivileges(this.roles, this.store.of('roles'), roleid))
+      for (const priv of rolePrivileges(this.roles, this.store.of('roles'), roleid)) {
         privileges.set(priv, propagate || (privileges.get(priv) ?? false))
+      }
     }
 
     return privileges

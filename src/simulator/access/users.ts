@@ -35,8 +35,9 @@ export function checkPasswordChange({store}: World, userid: string): void {
 /** Removes a user with his tokens, second factors, group memberships and ACL entries. */
 export function removeUser(world: World, userid: string): void {
   const {store} = world
-  for (const [key, token] of [...store.of('tokens').entries()])
+  for (const [key, token] of [...store.of('tokens').entries()]) {
     if (token.userid === userid) store.of('tokens').delete(key)
+  }
   store.of('tfa').delete(userid)
   leaveGroups(world, userid)
   removeAcl(world, ({ugid}) => ugid === userid || ugid.startsWith(`${userid}!`))
@@ -46,8 +47,9 @@ export function removeUser(world: World, userid: string): void {
 /** Removes a user from all groups. */
 export function leaveGroups({store}: World, userid: string): void {
   for (const group of [...store.of('groups').values()]) {
-    if (group.users.includes(userid))
+    if (group.users.includes(userid)) {
       store.of('groups').update(group.groupid, {users: group.users.filter((user) => user !== userid)})
+    }
   }
 }
 

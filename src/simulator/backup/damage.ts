@@ -11,18 +11,20 @@ import type {World} from '../kernel/world.js'
 export function checkReadable(world: World, {damage, encrypted, storage}: VolumeRecord): void {
   const {config, type} = storageConfig(world, storage)
   const failed = 'proxmox-backup-client failed: Error:'
-  if (damage === 'empty')
+  if (damage === 'empty') {
     die(
       type === 'pbs'
         ? `${failed} unable to load blob 'index.json.blob'`
         : 'ERROR: archive contains no configuration file',
     )
+  }
   if (encrypted === undefined) return
 
   const key = config['encryption-key']
   if (key === undefined) die(`${failed} missing key - manifest was created with key ${keyId(encrypted)}`)
-  if (String(key) !== encrypted)
+  if (String(key) !== encrypted) {
     die(`${failed} wrong key - manifest's key ${keyId(encrypted)} does not match provided key ${keyId(String(key))}`)
+  }
 }
 
 /**
@@ -39,8 +41,9 @@ export function withLostChunk(world: World, snapshot: VolumeRecord): VolumeRecor
   const [base] = group
   if (base?.damage === undefined || base.damage === 'empty') return snapshot
   if (base.verification !== 'failed') return {...snapshot, damage: base.damage}
-  for (const older of group.filter(({damage}) => damage !== 'empty'))
+  for (const older of group.filter(({damage}) => damage !== 'empty')) {
     volumes.update(volumeKey(older), {damage: undefined})
+  }
   return snapshot
 }
 
@@ -61,8 +64,9 @@ export function damageLine({damage, format}: VolumeRecord): string | undefined {
     return `/*stdin*\\ : ${reason} `
   }
 
-  if (format.endsWith('.gz'))
+  if (format.endsWith('.gz')) {
     return `gzip: stdin: ${isFlipped ? 'invalid compressed data--crc error' : 'unexpected end of file'}`
+  }
   if (format.endsWith('.lzo')) return `lzop: <stdin>: ${isFlipped ? 'Checksum error' : 'premature end of file'}`
   if (isFlipped) return undefined
   return format === 'vma' ? 'vma: restore failed - short vma extent' : 'tar: Unexpected EOF in archive'

@@ -30,8 +30,9 @@ export function openDestination(world: World, node: string, options: JobOptions)
 
   attempt('could not activate storage', () => checkActivation(storageOnNode(world, id, node), node))
   attempt('could not get storage information for', () => {
-    if (!hasContent(storageConfig(world, id), 'backup'))
+    if (!hasContent(storageConfig(world, id), 'backup')) {
       die(`can't use storage '${id}' for backups - wrong content type`)
+    }
   })
   if (errors.length > 0) throw new PveError(500, errors.join(' '))
   const storage = storageConfig(world, id)

@@ -25,13 +25,15 @@ const SELECTIONS = ['all', 'exclude', 'pool', 'vmid'] as const
 export function checkOptionRights(call: Call): void {
   const {params} = call
   if (!call.isRootPam) {
-    for (const option of ROOT_ONLY)
+    for (const option of ROOT_ONLY) {
       if (params[option] !== undefined) paramError({[option]: 'Only root may set this option.'})
+    }
   }
 
   if (SYSTEM_WIDE.some((option) => params[option] !== undefined)) call.check('/', 'Sys.Modify')
-  if (params['dumpdir'] === undefined && (params['prune-backups'] !== undefined || params['maxfiles'] !== undefined))
+  if (params['dumpdir'] === undefined && (params['prune-backups'] !== undefined || params['maxfiles'] !== undefined)) {
     call.check(`/storage/${call.text('storage') ?? 'local'}`, 'Datastore.Allocate')
+  }
 
   const fleecing = /(?:^|,)storage=([^,]+)/.exec(call.text('fleecing') ?? '')?.[1]
   if (fleecing !== undefined) call.check(`/storage/${fleecing}`, 'Datastore.AllocateSpace')
@@ -49,12 +51,14 @@ export function checkSelection(world: World, options: JobOptions, {mustSelect}: 
   }
 
   if (is('all') && is('pool')) paramError({all: "option conflicts with option 'pool'"})
-  if (is('prune-backups') && options['maxfiles'] !== undefined)
+  if (is('prune-backups') && options['maxfiles'] !== undefined) {
     paramError({'prune-backups': "option conflicts with option 'maxfiles'"})
+  }
   const template = options['notes-template']
   if (typeof template === 'string') checkNotesTemplate(world, template)
-  if (mustSelect && !is('all') && !is('exclude') && !is('pool') && !is('vmid') && !is('stop'))
+  if (mustSelect && !is('all') && !is('exclude') && !is('pool') && !is('vmid') && !is('stop')) {
     paramError({vmid: 'property is missing'})
+  }
 }
 
 /** Like `checkSelection`, but for errors while the file is locked: status 500 with the text of the 400. */

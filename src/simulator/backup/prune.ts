@@ -60,13 +60,14 @@ export function pruneMarks(
     else groups.set(candidate.group, [...(groups.get(candidate.group) ?? []), candidate])
   }
 
-  for (const group of groups.values())
+  for (const group of groups.values()) {
     markGroup(
       group.sort((a, b) => b.ctime - a.ctime),
       keep,
       timezone,
       marks,
     )
+  }
   return marks
 }
 

@@ -47,8 +47,9 @@ export function restoreVm(call: Call): string {
   const pool = call.text('pool')
   const storage = call.text('storage')
   const force = call.flag('force') ?? false
-  for (const key of Object.keys(params))
+  for (const key of Object.keys(params)) {
     if (isDriveKey(key)) paramError({[key]: "option conflicts with option 'archive'"})
+  }
   const overrides = optionParams(world, params)
   checkSshKeys(overrides['sshkeys'])
   world.checkQuorum(node)
@@ -113,8 +114,9 @@ function lockForCreation(call: Call, force: boolean): void {
   const {world, node, vmid} = call
   const old = world.store.of('guests').get(vmid)
   if (old && force) {
-    if (old.type !== 'qemu' || old.node !== node)
+    if (old.type !== 'qemu' || old.node !== node) {
       die(`Configuration file 'nodes/${node}/qemu-server/${vmid}.conf' does not exist`)
+    }
     checkLock(old)
     setLock(call, 'create')
     return
@@ -240,8 +242,9 @@ async function restoreDisks(
     }
 
     // A backup has no data of the cloud-init drive, so the restore allocates a new one.
-    for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive)))
+    for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive))) {
       made.set(key, makeDisk(call, contents, key, {size: 4 * MIB, used: 0}))
+    }
     const writer = writingTo(world, task, [...made.values()], fillSeconds(call, archive, contents))
     if (call.flag('live-restore')) return {volumes: made, writer}
     const damage = damageLine(archive)
@@ -369,23 +372,34 @@ function restoredConfig(
     if (isDriveKey(key)) {
       const volume = volumes.get(key)
       const drive = parseDrive(value)
-      if (volume && isCloudInit(drive)) result[key] = printDrive(withProperties(drive, {format: null}, volume.volid))
-      else if (volume)
+      if (volume && isCloudInit(drive)) {
+        result[key] = printDrive(withProperties(drive, {format: null}, volume.volid))
+      } else if (volume) {
         result[key] = printDrive(withProperties(drive, {format: null, size: formatDiskSize(volume.size)}, volume.volid))
+      }
       // `restore_update_config_line` turns the line into a comment, and comments are the description.
-      else if (drive.properties.get('backup') === '0') skipped.push(`${key}: ${value}`)
-      else result[key] = value
-    } else if (key === 'vmgenid') result[key] = newUuid()
-    else if (key === 'smbios1' && unique) result[key] = renewSmbios(value)
-    else if (/^net\d+$/.test(key) && unique) result[key] = renewMac(world, String(value))
-    else result[key] = value
+      else if (drive.properties.get('backup') === '0') {
+        skipped.push(`${key}: ${value}`)
+      } else {
+        result[key] = value
+      }
+    } else if (key === 'vmgenid') {
+      result[key] = newUuid()
+    } else if (key === 'smbios1' && unique) {
+      result[key] = renewSmbios(value)
+    } else if (/^net\d+$/.test(key) && unique) {
+      result[key] = renewMac(world, String(value))
+    } else {
+      result[key] = value
+    }
   }
 
-  if (skipped.length > 0)
+  if (skipped.length > 0) {
     result['description'] = [
       ...(result['description'] === undefined ? [] : [String(result['description'])]),
       ...skipped,
     ].join('\n')
+  }
   const merged = withOptions(result, overrides)
   return merged['tags'] === undefined ? merged : withOptions(merged, {tags: uniqueTags(world, String(merged['tags']))})
 }

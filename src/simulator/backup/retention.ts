@@ -90,8 +90,9 @@ export function checkLimits(
   const protectedCount = backups.filter((volume) => volume.protected).length
   if (isProtected) {
     const most = Number(storage.config['max-protected-backups'] ?? (isUnlimited ? -1 : 5))
-    if (most > -1 && protectedCount >= most)
+    if (most > -1 && protectedCount >= most) {
       die(`The number of protected backups per guest is limited to ${most} on storage '${storage.storage}'`)
+    }
   } else if (!prunes && limit > 0 && backups.length - protectedCount >= limit) {
     die(
       `There is a max backup limit of ${limit} enforced by the target storage or the vzdump parameters. Either increase the limit or delete old backups.`,
@@ -109,8 +110,9 @@ export function removeMarked(
   const doomed = entries.filter(({mark}) => mark === 'remove')
   for (const {volid} of doomed) {
     log(`removing backup '${volid}'`)
-    if (!freeVolume(world, volumeKey({volid: String(volid), node})))
+    if (!freeVolume(world, volumeKey({volid: String(volid), node}))) {
       freeVolume(world, volumeKey({volid: String(volid)}))
+    }
   }
 
   return doomed.length

@@ -33,9 +33,11 @@ export interface Disk {
 export function restoreRun(world: World, before: GuestRecord): void {
   const guest = world.store.of('guests').get(before.vmid)
   if (!guest) return
-  if (before.run && !guest.run) startRun(world, guest)
-  else if (!before.run && guest.run?.paused === 'prelaunch')
+  if (before.run && !guest.run) {
+    startRun(world, guest)
+  } else if (!before.run && guest.run?.paused === 'prelaunch') {
     world.store.of('guests').update(guest.vmid, {run: undefined})
+  }
 }
 
 function startRun(world: World, guest: GuestRecord, paused?: 'prelaunch'): void {

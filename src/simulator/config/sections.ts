@@ -31,8 +31,9 @@ export function digestOf(records: Iterable<unknown>): string {
 
 /** Refuses a change if the caller's digest is outdated. */
 export function assertDigest(given: string | undefined, current: string): void {
-  if (given !== undefined && given !== '' && given !== current)
+  if (given !== undefined && given !== '' && given !== current) {
     die('detected modified configuration - file changed by other user? Try again.')
+  }
 }
 
 interface SectionRules {

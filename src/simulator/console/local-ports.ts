@@ -58,7 +58,8 @@ export class LocalPorts {
   /** Cuts all connections and closes all ports, or those of a node that has lost its power. */
   cut(node?: string): void {
     for (const [stream, at] of this.streams) if (node === undefined || at === node) stream.destroy()
-    for (const key of [...this.waiting.keys()])
+    for (const key of [...this.waiting.keys()]) {
       if (node === undefined || key.startsWith(`${node}:`)) this.waiting.delete(key)
+    }
   }
 }

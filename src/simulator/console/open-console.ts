@@ -109,8 +109,9 @@ async function waitFor(task: Task, accepted: Promise<Duplex>): Promise<Duplex | 
 export function joinConsole(call: Call, path: string): Json {
   const {user, world} = call
   const port = call.required('port')
-  if (!isConsoleTicket(world, {user, path, port}, call.required('vncticket')))
+  if (!isConsoleTicket(world, {user, path, port}, call.required('vncticket'))) {
     throw new PveError(401, 'permission denied - invalid PVEVNC ticket')
+  }
   return {port}
 }
 

@@ -125,8 +125,9 @@ function checkTicket(line: string, {path, port, privilege, world}: TermProxy): v
     userRefusal(world, userid) !== undefined ||
     !isConsoleTicket(world, {user, path, port}, line.slice(at + 1)) ||
     !world.access.has(user, path, privilege)
-  )
+  ) {
     throw new Error('invalid authentication - 401 authentication failure')
+  }
 }
 
 /** Runs a worker like a command in a task: its output goes to the log, and its errors are reported as those of a command. */

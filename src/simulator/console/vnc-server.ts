@@ -56,9 +56,13 @@ async function serveScreen(stream: Duplex, reader: ByteReader, lines: readonly s
     } else if (type === MESSAGE.updateRequest) {
       const [incremental] = await reader.read(9)
       if (!incremental) stream.write(update)
-    } else if (type === MESSAGE.key) await reader.read(7)
-    else if (type === MESSAGE.pointer) await reader.read(5)
-    else return
+    } else if (type === MESSAGE.key) {
+      await reader.read(7)
+    } else if (type === MESSAGE.pointer) {
+      await reader.read(5)
+    } else {
+      return
+    }
   }
 }
 

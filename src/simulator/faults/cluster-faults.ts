@@ -29,8 +29,9 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
   switch (fault.kind) {
     case 'lock': {
       const guest = guestOf(world, fault.vmid)
-      if (guest.config['lock'] !== undefined)
+      if (guest.config['lock'] !== undefined) {
         throw new FaultError('refused', `guest ${fault.vmid} is locked already (${guest.config['lock']})`)
+      }
       world.store.of('guests').update(fault.vmid, {config: {...guest.config, lock: lockOf(fault)}})
       break
     }
@@ -45,8 +46,9 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
     case 'agent-hang':
     case 'agent-refusal': {
       if (guestOf(world, fault.vmid).type !== 'qemu') throw new FaultError('refused', 'only VMs have a guest agent')
-      if (fault.kind === 'agent-refusal' && !AGENT_COMMANDS.includes(fault.command))
+      if (fault.kind === 'agent-refusal' && !AGENT_COMMANDS.includes(fault.command)) {
         throw new FaultError('usage', `the agent's commands are ${[...AGENT_COMMANDS].sort().join(', ')}`)
+      }
       break
     }
 
@@ -96,8 +98,9 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
 
     case 'zfs-errors': {
       const storages = world.store.of('storages')
-      if (storages.get(fault.storage)?.type !== 'zfspool')
+      if (storages.get(fault.storage)?.type !== 'zfspool') {
         throw new FaultError('not-found', `there is no ZFS storage ${fault.storage}`)
+      }
       storages.update(fault.storage, {hasDataErrors: true})
       break
     }
@@ -122,10 +125,12 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
     }
 
     case 'pvestatd-hang': {
-      if (nodeOf(world, fault.node).power === 'off')
+      if (nodeOf(world, fault.node).power === 'off') {
         throw new FaultError('refused', `node ${fault.node} is not running`)
-      if (world.broadcasts.isSilent(fault.node))
+      }
+      if (world.broadcasts.isSilent(fault.node)) {
         throw new FaultError('refused', `pvestatd of node ${fault.node} hangs already`)
+      }
       world.broadcasts.silence(fault.node)
       break
     }
@@ -301,8 +306,9 @@ function fill(world: World, {storage: id, node, freeBytes = 0}: ClusterFault & {
   const figures = new Figures(world)
   const filled: Record<string, number> = {...storage.filled}
   for (const member of world.members()) {
-    if (!isEnabledOn(storage, member.node) || (node !== undefined && !isShared(storage) && node !== member.node))
+    if (!isEnabledOn(storage, member.node) || (node !== undefined && !isShared(storage) && node !== member.node)) {
       continue
+    }
     const key = isShared(storage) ? '' : member.node
     const missing = figures.storage(storage, member.node).avail - freeBytes
     filled[key] = (storage.filled?.[key] ?? 0) + Math.max(0, missing)

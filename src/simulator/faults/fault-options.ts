@@ -115,10 +115,11 @@ export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultS
   const {needs = [], takes = []} = KINDS[kind]
   const given = OPTIONS.map((option) => [option, options[option]] as const).filter(([, value]) => value !== undefined)
   const missing = needs.find((option) => options[option] === undefined)
-  if (missing !== undefined)
+  if (missing !== undefined) {
     return fail('usage', `${kind} needs ${flagOf(missing)}`, {
       hint: prose`See what each takes: ${homelab`simulator fault add --help`}`,
     })
+  }
   const wrong = given.find(([option]) => ![...needs, ...takes].includes(option))
   if (wrong) {
     const possible = [...needs, ...takes].map(flagOf)

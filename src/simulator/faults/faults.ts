@@ -103,8 +103,9 @@ export class Faults {
       case 'kernel-panic':
       case 'unit-crash-loop':
       case 'unit-fail':
-        if (!this.world.store.of('guests').has(spec.vmid))
+        if (!this.world.store.of('guests').has(spec.vmid)) {
           throw new FaultError('not-found', `there is no guest ${spec.vmid}`)
+        }
         changeSystem(this.world, spec.vmid, {bootFault: spec.kind})
         break
 
@@ -244,8 +245,9 @@ export class Faults {
   /** Removes faults of a node that no longer have an effect. */
   private forget(kind: FaultKind, node: string): void {
     nodeOf(this.world, node)
-    for (const {id, spec} of [...this.world.store.of('faults').values()])
+    for (const {id, spec} of [...this.world.store.of('faults').values()]) {
       if (spec.kind === kind && 'node' in spec && spec.node === node) this.world.store.of('faults').delete(id)
+    }
   }
 
   private taskFault(start: TaskStart): TaskFault | undefined {
@@ -280,19 +282,24 @@ function isSpent({every, times = every === undefined ? 1 : 'always'}: Occurrence
 }
 
 function checkOccurrences({nth = 1, every = 1, times = 1}: Occurrences): void {
-  for (const count of [nth, every])
-    if (!Number.isInteger(count) || count < 1)
+  for (const count of [nth, every]) {
+    if (!Number.isInteger(count) || count < 1) {
       throw new FaultError('usage', `which matches to hit is said with whole numbers from 1 on`)
-  if (times !== 'always' && (!Number.isInteger(times) || times < 1))
+    }
+  }
+  if (times !== 'always' && (!Number.isInteger(times) || times < 1)) {
     throw new FaultError('usage', 'how many times is a whole number from 1 on, or always')
+  }
 }
 
 function checkRequestFault(spec: RequestFault): void {
   checkOccurrences(spec)
   if (spec.kind === 'delay' && !(spec.seconds >= 0)) throw new FaultError('usage', 'a delay is so many seconds')
-  if (spec.kind === 'answer' && jsonOf(spec.data) === undefined)
+  if (spec.kind === 'answer' && jsonOf(spec.data) === undefined) {
     throw new FaultError('usage', 'the data of an answer is JSON')
+  }
   if (spec.kind !== 'fail' || spec.status === undefined) return
-  if (!Number.isInteger(spec.status) || spec.status < 400 || spec.status > 599)
+  if (!Number.isInteger(spec.status) || spec.status < 400 || spec.status > 599) {
     throw new FaultError('usage', 'the status of a failure is a number from 400 to 599')
+  }
 }

@@ -23,8 +23,9 @@ export function stopNfsd(world: World, id: string): void {
 
 /** Undoes `takeOffline` and `stopNfsd`, if the storage still exists. */
 export function bringOnline({store}: World, id: string): void {
-  if (store.of('storages').has(id))
+  if (store.of('storages').has(id)) {
     store.of('storages').update(id, {isOffline: undefined, lostAt: undefined, waitingForNfsd: undefined})
+  }
 }
 
 /** Lets a mounted share hang, and with it the pvestatd of its nodes. @throws FaultError for other storages */
@@ -94,10 +95,11 @@ export function verifyBackups(world: World, id: string): void {
 export function storageOfType(world: World, id: string, types: readonly string[]): StorageRecord {
   const storage = world.store.of('storages').get(id)
   if (!storage) throw new FaultError('not-found', `there is no storage ${id}`)
-  if (!types.includes(storage.type))
+  if (!types.includes(storage.type)) {
     throw new FaultError(
       'refused',
       `storage ${id} has the type ${storage.type}, but this fault needs ${types.join(' or ')}`,
     )
+  }
   return storage
 }

@@ -105,24 +105,30 @@ function checkKind(scope: FirewallScope, text: (key: string) => string | undefin
   const {environment} = scope
   if (type === 'group') {
     if (environment === 'group') complain('type', 'security groups not allowed')
-    if (action !== undefined && !/^[A-Za-z][\w-]+$/.test(action))
+    if (action !== undefined && !/^[A-Za-z][\w-]+$/.test(action)) {
       complain('action', 'invalid characters in security group name')
-  } else if (action !== undefined && !ACTIONS.test(action)) complain('action', `unknown action '${action}'`)
+    }
+  } else if (action !== undefined && !ACTIONS.test(action)) {
+    complain('action', `unknown action '${action}'`)
+  }
 
   const iface = text('iface')
   if (iface === undefined) return
   if (!WITH_INTERFACE.has(environment)) complain('type', 'parameter -i not allowed for this rule type')
-  if ((environment === 'vm' || environment === 'ct') && !/^net\d+$/.test(iface))
+  if ((environment === 'vm' || environment === 'ct') && !/^net\d+$/.test(iface)) {
     complain('iface', String.raw`value does not match the regex pattern 'net\d+'`)
+  }
 }
 
 function checkPorts(text: (key: string) => string | undefined, complain: Complain): void {
   const proto = text('proto')
   const isIcmp = proto !== undefined && (ICMP.has(proto) || ICMP6.has(proto))
   const needsProtocol = (key: string): void => {
-    if (proto === undefined) complain('proto', `missing property - '${key}' requires this property`)
-    else if (!WITH_PORTS.has(proto) && !(isIcmp && key === 'dport'))
+    if (proto === undefined) {
+      complain('proto', `missing property - '${key}' requires this property`)
+    } else if (!WITH_PORTS.has(proto) && !(isIcmp && key === 'dport')) {
       complain(key, `protocol '${proto}' does not support ports`)
+    }
   }
 
   if (text('dport') !== undefined) needsProtocol('dport')
@@ -130,10 +136,12 @@ function checkPorts(text: (key: string) => string | undefined, complain: Complai
   if (icmpType !== undefined) {
     if (!isIcmp) complain('proto', "missing property - 'icmp-type' requires this property")
     if (text('dport') !== undefined) complain('icmp-type', "'icmp-type' cannot be specified together with 'dport'")
-    if (proto !== undefined && ICMP.has(proto) && ICMP6_ONLY.test(icmpType))
+    if (proto !== undefined && ICMP.has(proto) && ICMP6_ONLY.test(icmpType)) {
       complain('icmp-type', `invalid icmp-type '${icmpType}' for proto '${proto}'`)
-    if (proto !== undefined && ICMP6.has(proto) && ICMP4_ONLY.test(icmpType))
+    }
+    if (proto !== undefined && ICMP6.has(proto) && ICMP4_ONLY.test(icmpType)) {
       complain('icmp-type', `invalid icmpv6-type '${icmpType}' for proto '${proto}'`)
+    }
   }
 
   if (text('sport') !== undefined) needsProtocol('sport')
@@ -172,8 +180,9 @@ function checkMacro(name: string | undefined, text: (key: string) => string | un
     for (const key of ['proto', 'dport'] as const) {
       const given = text(key)
       const fixed = template[key]
-      if (given !== undefined && fixed !== undefined && given !== fixed)
+      if (given !== undefined && fixed !== undefined && given !== fixed) {
         complain(key, `parameter '${key}' already define in macro (value = '${fixed}')`)
+      }
     }
   }
 }

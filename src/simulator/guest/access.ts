@@ -21,8 +21,9 @@ export function checkGuestPrivileges(
   if (
     pool !== undefined &&
     (any ? call.hasAny(`/pool/${pool}`, ...privileges) : call.has(`/pool/${pool}`, ...privileges))
-  )
+  ) {
     return
+  }
   if (any) call.checkAny(path, ...privileges)
   else call.check(path, ...privileges)
 }

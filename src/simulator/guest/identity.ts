@@ -83,8 +83,9 @@ export function checkIdentity(call: Call, target: GuestRecord, saved: GuestConfi
 /** @throws PveError 400 if the request deletes or reverts `meta`. The real wording is not known. */
 export function checkMetaUntouched(call: Call): void {
   if (!hasIdentities(call.world)) return
-  for (const parameter of ['delete', 'revert'])
+  for (const parameter of ['delete', 'revert']) {
     if (call.list(parameter).includes('meta')) paramError({[parameter]: "option 'meta' is read-only"})
+  }
 }
 
 function metaOf(config: GuestConfig): ReadonlyMap<string, string> {

@@ -112,8 +112,9 @@ export function checkRollback(guest: GuestRecord, name: string): SnapshotRecord 
   if (isTemplate(guest)) die(`you can't rollback if it's a template`)
   const snapshot = snapshotOf(guest, name)
   checkLock(guest)
-  if (snapshot.snapstate !== undefined)
+  if (snapshot.snapstate !== undefined) {
     die(`unable to rollback to incomplete snapshot (snapstate = ${snapshot.snapstate})`)
+  }
   return snapshot
 }
 

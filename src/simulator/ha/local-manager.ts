@@ -65,8 +65,9 @@ export class LocalManagers {
   /** Writes the first status of all managers, when the cluster gets its first master. */
   announce(): void {
     for (const {node, power} of this.world.members()) {
-      if (power === 'on' && this.world.isQuorate(node) && !this.world.store.of('haLrm').has(node))
+      if (power === 'on' && this.world.isQuorate(node) && !this.world.store.of('haLrm').has(node)) {
         this.world.store.of('haLrm').put(node, {...IDLE, timestamp: this.world.clock.now()})
+      }
     }
   }
 
@@ -80,8 +81,9 @@ export class LocalManagers {
     const isRunning = guest?.run !== undefined && guest.node === node && guest.type === resource.type
     const work = this.workFor(node, resource, service, isRunning)
     if (work === 'nothing') {
-      if (!done && state !== 'error' && state !== 'fence' && state !== 'recovery' && state !== 'stopped')
+      if (!done && state !== 'error' && state !== 'fence' && state !== 'recovery' && state !== 'stopped') {
         this.report(node, uid, {sid: resource.sid, state, exit_code: 0})
+      }
       return
     }
 
@@ -140,8 +142,9 @@ export class LocalManagers {
   ): Promise<boolean> {
     const base = `/nodes/{node}/${type}/{vmid}`
     if (type === 'lxc') return this.call(node, `POST ${base}/migrate`, {vmid, target, ...(isRunning && {restart: 1})})
-    if (isRunning && !online && !(await this.call(node, `POST ${base}/status/shutdown`, {vmid, forceStop: 1})))
+    if (isRunning && !online && !(await this.call(node, `POST ${base}/status/shutdown`, {vmid, forceStop: 1}))) {
       return false
+    }
     // the HA manager does not check the preconditions
     const params = {vmid, target, force: 1, 'with-local-disks': 1, ...(isRunning && online && {online: 1})}
     return this.call(node, `POST ${base}/migrate`, params)

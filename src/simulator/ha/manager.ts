@@ -143,8 +143,9 @@ class Round {
       if (!this.world.members().some(({node}) => node === target)) this.nodes[target] ??= 'unknown'
       if (!this.online.includes(target) || this.services[sid]?.node === target) continue
       for (const moving of [sid, ...companionsOf(this.world, sid)]) {
-        if (this.services[moving]?.node !== target)
+        if (this.services[moving]?.node !== target) {
           result.set(moving, {verb: verb === 'relocate' ? 'relocate' : 'migrate', target})
+        }
       }
     }
 
@@ -181,8 +182,9 @@ class Round {
 
       case 'stopped': {
         // a stopped guest can be moved at once
-        if (command && this.present.includes(service.node))
+        if (command && this.present.includes(service.node)) {
           return this.move(resource, {...service, node: resource.node}, command.verb, command.target)
+        }
         return wantsRun && this.present.includes(service.node)
           ? order({...service, node: resource.node}, 'started')
           : service

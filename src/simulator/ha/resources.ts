@@ -82,7 +82,8 @@ export function verboseState(service: {state: string; running?: 1} | undefined, 
   if (requested === 'ignored') return 'ignored'
   if (service === undefined) return 'queued'
   if (requested === 'disabled' && service.state === 'stopped') return 'disabled'
-  if (requested === 'started' && (service.state === 'stopped' || (service.state === 'started' && !service.running)))
+  if (requested === 'started' && (service.state === 'stopped' || (service.state === 'started' && !service.running))) {
     return 'starting'
+  }
   return service.state
 }

@@ -9,8 +9,9 @@ export const CLUSTER_CA = 'root_ca'
 
 /** Creates a self-signed certificate for a node's name and the loopback addresses. */
 export function makeCertificate(node: string): Promise<Certificate> {
-  if (node === CLUSTER_CA)
+  if (node === CLUSTER_CA) {
     return selfSignedCertificate({subject: 'CN=Proxmox Virtual Environment', hosts: [], now: Date.now(), days: 3650})
+  }
   const loopback = Array.from({length: 9}, (_, index) => `127.0.0.${index + 1}`)
   const subject = `CN=${node}, O=${SIMULATOR_ORGANIZATION}`
   return selfSignedCertificate({subject, hosts: [...loopback, 'localhost', node], now: Date.now(), days: 730})

@@ -37,8 +37,9 @@ export function checkProtocol(request: IncomingMessage, method: string): void {
   let bytes = 0
   for (const text of raw) bytes += text.length + 2
   if (bytes > MAX_HEADER_BYTES) throw new HttpError(400, 'http header too large')
-  if (request.headers['transfer-encoding'] !== undefined)
+  if (request.headers['transfer-encoding'] !== undefined) {
     throw new HttpError(501, 'chunked transfer encoding not supported', 'chunked transfer encoding not supported')
+  }
   if (!hasBody(method) && Number(request.headers['content-length'] ?? 0) > 0) {
     const reason = `Unexpected content for method '${method}'`
     throw new HttpError(501, reason, reason)
@@ -46,8 +47,9 @@ export function checkProtocol(request: IncomingMessage, method: string): void {
 }
 
 export function readBody(request: IncomingMessage, limit: number): Promise<Buffer> {
-  if (Number(request.headers['content-length'] ?? 0) > limit)
+  if (Number(request.headers['content-length'] ?? 0) > limit) {
     return Promise.reject(new HttpError(501, 'for data too large', 'for data too large'))
+  }
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     request.on('data', (chunk: Buffer) => chunks.push(chunk))

@@ -192,11 +192,12 @@ export class NodeServer {
     await this.serve(request, response, (answer) => {
       if (!WEBSOCKET_PATH.test(splitOnce(request.url ?? '', '?')[0])) return answer
       const refusal = handshakeRefusal(request.headers)
-      if (refusal !== undefined)
+      if (refusal !== undefined) {
         return apiFailure(new PveError(501, refusal), 'json', {
           release: this.options.world().release,
           isProtected: false,
         })
+      }
       if (answer.status !== 200) return answer
       response.detachSocket(socket as net.Socket)
       const {data} = JSON.parse(answer.body) as {data: {port: string}}
@@ -380,8 +381,9 @@ export class NodeServer {
 
     const finish = (result: ApiResult | Download): Answer => success(result, format as Format, this.texts)
     try {
-      if (path.startsWith(HOSTS_PATH))
+      if (path.startsWith(HOSTS_PATH)) {
         return answerHostRequest(world, this.options.router, call).then((data) => finish({data}), fail)
+      }
       found = call.found ?? this.options.router.match(world, call)
       const result = this.options.router.handle(world, {...call, via: this.node}, found)
       return result instanceof Promise ? result.then(finish, fail) : finish(result)

@@ -85,8 +85,9 @@ function joinWebsocket(socket: Duplex, head: Buffer, backend: Duplex): void {
   }
 
   backend.on('data', (bytes: Buffer) => {
-    for (let at = 0; at < bytes.length; at += MAX_PAYLOAD)
+    for (let at = 0; at < bytes.length; at += MAX_PAYLOAD) {
       socket.write(encodeFrame(BINARY, bytes.subarray(at, at + MAX_PAYLOAD)))
+    }
   })
   for (const event of ['end', 'close']) {
     backend.once(event, end)
@@ -146,8 +147,9 @@ class FrameReader {
     if (length > MAX_PAYLOAD) throw new Error(`received too large websocket frame (len = ${length})`)
     if (buffer.length < start + 4 + length) return undefined
     const opcode = first & 0x0f
-    if (![TEXT, BINARY, CLOSE, PING, PONG].includes(opcode))
+    if (![TEXT, BINARY, CLOSE, PING, PONG].includes(opcode)) {
       throw new Error(`received unhandled websocket opcode ${opcode}`)
+    }
     const mask = buffer.subarray(start, start + 4)
     const payload = Buffer.from(buffer.subarray(start + 4, start + 4 + length))
     for (let at = 0; at < length; at++) payload[at]! ^= mask[at % 4]!

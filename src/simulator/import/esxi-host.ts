@@ -66,8 +66,9 @@ export function withEsxiLogin(world: World, storage: StorageRecord, password: st
 function loginError(world: World, {config, passwordHash, storage}: StorageRecord): string | undefined {
   const host = world.store.of('esxiHosts').get(String(config['server']))
   if (host === undefined || Number(config['port'] ?? 443) !== 443) return `storage '${storage}' is not online`
-  if (host.isTrusted !== true && config['skip-cert-verification'] !== 1)
+  if (host.isTrusted !== true && config['skip-cert-verification'] !== 1) {
     return 'Failed to verify certificate - add the CA of your ESXi to the system trust store or skip verification'
+  }
   // The storages of a fixture have no stored password, and need none.
   const isAccepted = passwordHash === undefined || passwordMatches(host.password, passwordHash)
   if (isAccepted && config['username'] === host.username) return undefined

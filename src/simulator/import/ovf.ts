@@ -70,8 +70,9 @@ export async function ovfMetadata({format, inside, storage, volid}: VolumeRecord
   const disks = compact(ofType(RESOURCE.disk).map((item) => diskOf(document, item)))
   const folder = format === 'ova' ? volid : `${storage}:import`
   // A slot does not include the controller, so a disk on a second controller silently replaces one on the first.
-  for (const {file, size, slot} of disks)
+  for (const {file, size, slot} of disks) {
     metadata.disks[slot] = {volid: `${folder}/${file}`, ...(size !== undefined && {size})}
+  }
   if (disks.length > 0) metadata['create-args']['boot'] = `order=${disks.map(({slot}) => slot).join(';')}`
   for (const [index, item] of ofType(RESOURCE.nic).entries()) {
     const model = textOf(item, 'ResourceSubType').toLowerCase()

@@ -59,8 +59,9 @@ export async function foreignDisk(world: World, node: string, source: string): P
   const volume = findVolume(world, archive, node) ?? die(`volume '${archive}' does not exist`)
   const {disks} = await ovfMetadata(volume)
   const disk = Object.values(disks).find((entry) => entry !== 1 && entry.volid === source)
-  if (disk === undefined || disk === 1)
+  if (disk === undefined || disk === 1) {
     return die(`error during extraction: tar: ${source.slice(archive.length + 1)}: Not found in archive`)
+  }
   const size = disk.size ?? volume.size
   return {size, used: Math.min(size, volume.size), isInArchive: true}
 }

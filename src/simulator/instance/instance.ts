@@ -80,10 +80,11 @@ export function prepareInstance(
 
     // Without a record, the simulator has never started completely, so its state is ignored.
     const resume = record !== undefined && files.hasState && (state === 'crashed' || request.fixture === undefined)
-    if (resume && isAsked(request.offline))
+    if (resume && isAsked(request.offline)) {
       return failAsync('conflict', `the simulator ${name} resumes from its saved state`, {
         hint: prose`Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
       })
+    }
     const {fixture, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
     const pveVersion = request.pveVersion ?? (resume ? record.pveVersion : defaultRelease(fixture))
     const options = {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)}
@@ -107,14 +108,17 @@ function otherThan(
   const {name} = record
   const refusal = (what: string, hint: Prose): Failure =>
     failure('conflict', `the simulator ${name} is already running, ${what}`, {hint})
-  if (fixture !== undefined && fixture !== record.fixture)
+  if (fixture !== undefined && fixture !== record.fixture) {
     return refusal(`with fixture ${record.fixture}`, homelab`simulator reset --name ${name} --fixture ${fixture}`)
+  }
   const again = (flag: string): Prose =>
     prose`To change that: ${homelab`simulator stop --name ${name}`}, and start it again with ${flag}`
-  if (pveVersion !== undefined && pveVersion !== record.pveVersion)
+  if (pveVersion !== undefined && pveVersion !== record.pveVersion) {
     return refusal(`as Proxmox VE ${record.pveVersion}`, again(`--pve-version ${pveVersion}`))
-  if (speed !== undefined && speed !== record.speed)
+  }
+  if (speed !== undefined && speed !== record.speed) {
     return refusal(`with speed ${record.speed}`, again(`--speed ${speed}`))
+  }
   return isAsked(offline) ? refusal('with its nodes as they are', offlineCommand(name, offline)) : undefined
 }
 

@@ -251,15 +251,17 @@ export class Broadcasts {
     if (this.held) return
     const now = this.now()
     let due: Map<string, number> | undefined
-    for (const [node, {next}] of this.beats)
+    for (const [node, {next}] of this.beats) {
       if (next <= now) (due ??= new Map()).set(node, next + Math.floor((now - next) / this.cycle) * this.cycle)
+    }
     if (due) this.say(due)
   }
 
   /** @param nodes when each node sends its update */
   private say(nodes: ReadonlyMap<string, number>): void {
-    for (const [node, at] of nodes)
+    for (const [node, at] of nodes) {
       this.beats.set(node, {last: at, before: this.beat(node).last, next: at + this.cycle, taken: new Map()})
+    }
     for (const sent of this.added.values()) for (const [node, at] of nodes) if (!sent.has(node)) sent.set(node, at)
     this.isUpToDate = true
     const now = this.now()

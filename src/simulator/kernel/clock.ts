@@ -80,8 +80,9 @@ export class Clock {
   /** Calls `run` once, after the given virtual seconds. */
   after(seconds: number, run: () => void, {wait = 'work', lasting = false}: TimerOptions = {}): Timer {
     if (this.mode.kind !== 'stepped' && wait === 'client') return this.afterReal(seconds * 1000, run)
-    if (this.mode.kind === 'instant' && wait === 'patience')
+    if (this.mode.kind === 'instant' && wait === 'patience') {
       return this.afterReal((seconds * 1000) / PATIENCE_FACTOR, run)
+    }
     const entry: Entry = {lasting, due: this.internal() + Math.max(0, seconds) * 1000, order: this.order++, run}
     let at = this.queue.length
     while (at > 0 && later(this.queue[at - 1]!, entry)) at--

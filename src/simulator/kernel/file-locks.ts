@@ -112,8 +112,9 @@ export class FileLocks {
         () => giveUp(new PveError(500, `can't lock file '${path}' - got timeout`)),
         {wait: 'patience'},
       )
-      if (task?.signal.aborted) abort()
-      else {
+      if (task?.signal.aborted) {
+        abort()
+      } else {
         task?.signal.addEventListener('abort', abort, {once: true})
         state.queue.push(waiter)
       }

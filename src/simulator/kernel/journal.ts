@@ -128,8 +128,9 @@ function readBatches(path: string): {batches: Batch[]; validBytes: number; torn:
 
 function removeOthers(directory: string, generation: number, disk: Disk): void {
   for (const name of readdirSync(directory)) {
-    if (name === `${STATE}.tmp` || (/^journal-\d+\.jsonl$/.test(name) && name !== journalName(generation)))
+    if (name === `${STATE}.tmp` || (/^journal-\d+\.jsonl$/.test(name) && name !== journalName(generation))) {
       disk.remove(join(directory, name))
+    }
   }
 }
 
@@ -156,6 +157,9 @@ export function applyChange(collections: Map<string, Map<string, unknown>>, [nam
     const list = collection.get(key) as unknown[] | undefined
     if (list) list.push(...(value as unknown[]))
     else collection.set(key, [...(value as unknown[])])
-  } else if (value === null) collection.delete(key)
-  else collection.set(key, value)
+  } else if (value === null) {
+    collection.delete(key)
+  } else {
+    collection.set(key, value)
+  }
 }

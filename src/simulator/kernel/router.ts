@@ -87,8 +87,9 @@ export class Router {
     const forwarded = method.proxyto === undefined ? undefined : String(params[method.proxyto])
     const target = forwarded === undefined ? request.via : route(world, request.via, forwarded)
     if (typeof target !== 'string') return this.fail(world, target)
-    if (method.protected && world.store.of('nodes').get(target)?.daemonDown)
+    if (method.protected && world.store.of('nodes').get(target)?.daemonDown) {
       return this.fail(world, {status: 595, reason: 'Connection refused', delay: 0})
+    }
 
     const validated = this.frontDoor.validate(method, params)
     const key = `${method.method} ${method.template}`
@@ -174,8 +175,9 @@ function passGate(gate: Gate, handler: Handler, call: Call): ApiResult | Downloa
 
 function run(handler: Handler, call: Call): ApiResult | Download | Promise<ApiResult | Download> {
   const finish = (data: Awaited<ReturnType<Handler>>): ApiResult | Download => {
-    if (data !== null && typeof data === 'object' && 'contentType' in data && 'isGzipped' in data)
+    if (data !== null && typeof data === 'object' && 'contentType' in data && 'isGzipped' in data) {
       return data as Download
+    }
     return {
       data: (data ?? null) as Json,
       ...(call.total > 0 && {total: call.total}),

@@ -92,14 +92,16 @@ export class World {
   answerOnce<T extends object>(question: string, make: () => T): T {
     const {version} = this.store
     const second = Math.floor((this.clock.nowMs() * this.clock.pace) / 1000)
-    if (version !== this.answers.version) this.answers = {now: new Map(), before: new Map(), second, version}
-    else if (second !== this.answers.second)
+    if (version !== this.answers.version) {
+      this.answers = {now: new Map(), before: new Map(), second, version}
+    } else if (second !== this.answers.second) {
       this.answers = {
         now: new Map(),
         before: second === this.answers.second + 1 ? this.answers.now : new Map(),
         second,
         version,
       }
+    }
     const {now, before} = this.answers
     let answer = (now.get(question) ?? before.get(question)) as T | undefined
     if (!answer) now.set(question, (answer = Object.freeze(make())))
@@ -201,8 +203,9 @@ export class World {
     const refused = {status: 595, reason: 'Connection refused', delay: 0} as const
     if (to.power === 'refusing' || (to.power === 'on' && this.isStarting(to))) return refused
     if (this.reaches(from, to)) return undefined
-    if (to.power === 'off' && to.downSince !== undefined && this.secondsLeft(to.downSince, REFUSED_SECONDS) > 0)
+    if (to.power === 'off' && to.downSince !== undefined && this.secondsLeft(to.downSince, REFUSED_SECONDS) > 0) {
       return refused
+    }
     return {status: 595, reason: 'No route to host', delay: this.searchSeconds(from, to)}
   }
 

@@ -252,8 +252,9 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     }
 
     // Only requested bind mounts are mounted to unpack the archive. Those of the backup are added afterwards.
-    for (const [, {type, volume}] of mountPoints(plan.mounts))
+    for (const [, {type, volume}] of mountPoints(plan.mounts)) {
       if (type === 'bind' && !hasPath(world, node, volume)) die(`directory '${volume}' does not exist`)
+    }
 
     const hasRoom = mountPoints(created.config).every(([key, {size = 0}]) => size === 0 || sizes(key) <= size)
     const config = finishConfig(call, task, plan, {archive, hasRoom}, recovered, created.config)
@@ -400,6 +401,7 @@ function renewedNetworks(world: World, saved: GuestConfig): GuestConfig {
 }
 
 function addToHa(world: World, vmid: number): void {
-  if (!isHaManaged({world}, 'lxc', vmid))
+  if (!isHaManaged({world}, 'lxc', vmid)) {
     world.store.of('haResources').put(`ct:${vmid}`, {sid: `ct:${vmid}`, type: 'ct', state: 'started'})
+  }
 }

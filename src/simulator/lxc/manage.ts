@@ -265,11 +265,13 @@ function giveVolume(call: Call, target: number): string {
 
     const {type, volume} = parseMountPoint(key, source.config[key])
     if (type !== 'volume') die(`Volume '${key}' needs to be managed by Proxmox VE.`)
-    if (!volumeHas(world, node, volume, 'rename'))
+    if (!volumeHas(world, node, volume, 'rename')) {
       die('Storage does not support moving of this disk to another container')
+    }
     if (inSnapshots(source, volume)) die(`Can't move a volume used in a snapshot to another container`)
-    if (source.run && !key.startsWith('unused'))
+    if (source.run && !key.startsWith('unused')) {
       die(`Cannot move volume '${key}' while the source container is running`)
+    }
     return {source, receiver}
   }
 

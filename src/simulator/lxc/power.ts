@@ -134,8 +134,9 @@ export async function halt(
   if (shutdown) {
     const patience = shutdownSeconds({config}, timeout)
     const needs = run?.isBootStuck ? undefined : behaviour?.shutdownSeconds
-    if (needs !== undefined && needs <= patience) await task.sleep(needs)
-    else if (!(await awaitStop(task, patience, isStopped)) && !force) {
+    if (needs !== undefined && needs <= patience) {
+      await task.sleep(needs)
+    } else if (!(await awaitStop(task, patience, isStopped)) && !force) {
       task.log(`command 'lxc-stop -n ${vmid} --nokill --timeout ${patience}' failed: exit code 1`)
       die('container did not stop')
     }

@@ -180,8 +180,9 @@ function changed(
 ): GuestConfig {
   if (/^net\d+$/.test(key)) {
     const bridge = parsePropertyString(String(value)).get('bridge')
-    if (guest.run && bridge !== undefined && !hasBridge(world, guest.node, bridge))
+    if (guest.run && bridge !== undefined && !hasBridge(world, guest.node, bridge)) {
       die(`bridge '${bridge}' does not exist`)
+    }
     return {...config, [key]: printNetwork(String(value), () => randomMac(world))}
   }
 

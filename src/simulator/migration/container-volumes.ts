@@ -29,10 +29,13 @@ export function localVolumes(migration: Migration, guest: GuestRecord): readonly
   }
 
   for (const [key, {type, volume}] of mountPoints(guest.config, {unused: true})) {
-    if (type !== 'volume') info(migration, `ignoring shared '${type}' mount point '${key}' ('${volume}')`)
-    else if (!isLocal(world, volume)) {
+    if (type !== 'volume') {
+      info(migration, `ignoring shared '${type}' mount point '${key}' ('${volume}')`)
+    } else if (!isLocal(world, volume)) {
       info(migration, `volume '${volume}' is on shared storage '${volume.split(':', 1)[0]}'`)
-    } else if (found.get(volume) !== 'snapshot') found.set(volume, 'config')
+    } else if (found.get(volume) !== 'snapshot') {
+      found.set(volume, 'config')
+    }
   }
 
   return checkedVolumes(migration, found)
@@ -54,13 +57,17 @@ function checkedVolumes(
     const volume = findVolume(world, volid, node)
     const refusal = unsendable(storage.type)
     info(migration, `found local volume '${volid}' (${REFERENCES[reference]})`)
-    if (refusal !== undefined) errors.set(volid, refusal)
-    else if (reference === 'snapshot' && storage.type !== 'zfspool' && storage.type !== 'btrfs') {
+    if (refusal !== undefined) {
+      errors.set(volid, refusal)
+    } else if (reference === 'snapshot' && storage.type !== 'zfspool' && storage.type !== 'btrfs') {
       errors.set(volid, 'non-migratable snapshot exists')
     } else if (volume?.parent !== undefined) {
       errors.set(volid, cloneTrouble(volume)!)
-    } else if (volume) volumes.push(volume)
-    else errors.set(volid, `volume '${volid}' does not exist`)
+    } else if (volume) {
+      volumes.push(volume)
+    } else {
+      errors.set(volid, `volume '${volid}' does not exist`)
+    }
   }
 
   for (const [volid, text] of errors) info(migration, `can't migrate local volume '${volid}': ${text}`)

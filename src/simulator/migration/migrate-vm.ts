@@ -239,8 +239,9 @@ async function moveOnline(migration: VmMigration, phase: {value: number}): Promi
 
 /** Checks that the connection to the target still exists. */
 function checkConnection({world, node, to}: Migration): void {
-  if (!world.reaches(node, to) || !world.isQuorate(to.node))
+  if (!world.reaches(node, to) || !world.isQuorate(to.node)) {
     die(`command '/usr/bin/ssh -e none -o 'HostKeyAlias=${to.node}' root@${to.ip}' failed: exit code 255`)
+  }
 }
 
 async function startOnTarget(migration: VmMigration): Promise<void> {
@@ -283,7 +284,8 @@ function moveConfig(
   // A replication job to the new node changes its direction.
   const jobs = world.store.of('replication')
   for (const [id, job] of jobs.entries()) {
-    if (Number(job['guest']) === vmid && job['target'] === to.node)
+    if (Number(job['guest']) === vmid && job['target'] === to.node) {
       jobs.update(id, {source: to.node, target: guest.node})
+    }
   }
 }

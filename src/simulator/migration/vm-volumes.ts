@@ -119,8 +119,9 @@ function obstacle(
 
   const {type} = storageConfig(world, volume.storage)
   const isReplicated = hasReplica && type === 'zfspool' && drive?.properties.get('replicate') !== '0'
-  if (live && hasSnapshots && !isReplicated && reference !== 'unused')
+  if (live && hasSnapshots && !isReplicated && reference !== 'unused') {
     return 'online storage migration not possible if non-replicated snapshot exists'
+  }
   const refusal = unsendable(type)
   if (refusal !== undefined) return refusal
   if (hasSnapshots && reference !== 'unused' && volume.format !== 'qcow2' && type !== 'zfspool' && type !== 'btrfs') {

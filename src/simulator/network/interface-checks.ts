@@ -26,22 +26,25 @@ export const portsOf = (value: Interface | undefined, key: 'bridge_ports' | 'sla
 function checkMtu(all: Interfaces, parent: string, child: string): void {
   const [outer, inner] = [all.get(parent)?.['mtu'], all.get(child)?.['mtu']]
   if (inner === undefined || (outer === undefined && all.get(parent)?.['type'] === 'bond')) return
-  if (Number(outer ?? 1500) < Number(inner))
+  if (Number(outer ?? 1500) < Number(inner)) {
     die(`interface '${parent}' - mtu ${Number(outer ?? 1500)} is lower than '${child}' - mtu ${Number(inner)}`)
+  }
 }
 
 function checkBond(all: Interfaces, iface: string, bond: Interface): void {
   const slaves = words(bond['slaves'])
   for (const name of slaves) {
     const slave = all.get(name) ?? die(`bond '${iface}' - unable to find slave '${name}'`)
-    if (slave['type'] !== 'eth' && slave['type'] !== 'bond')
+    if (slave['type'] !== 'eth' && slave['type'] !== 'bond') {
       die(`bond '${iface}' - wrong interface type on slave '${name}' ('${String(slave['type'])}' != 'eth or bond')`)
+    }
     checkMtu(all, iface, name)
   }
 
   const primary = bond['bond-primary']
-  if (slaves.length > 0 && primary !== undefined && primary !== '' && !slaves.includes(String(primary)))
+  if (slaves.length > 0 && primary !== undefined && primary !== '' && !slaves.includes(String(primary))) {
     die(`bond '${iface}' - bond-primary interface is not a slave`)
+  }
 }
 
 function checkVlan(all: Interfaces, iface: string, vlan: Interface): void {
@@ -53,10 +56,11 @@ function checkVlan(all: Interfaces, iface: string, vlan: Interface): void {
   const id = Number(tag ?? named ?? vlan['vlan-id'])
   if (id > 4094) die(`vlan '${iface}' - vlan-id ${id} should be <= 4094`)
   const parent = all.get(parentName) ?? die(`vlan '${iface}' - unable to find parent '${parentName}'`)
-  if (!['bond', 'bridge', 'eth', 'vlan'].includes(String(parent['type'])))
+  if (!['bond', 'bridge', 'eth', 'vlan'].includes(String(parent['type']))) {
     die(
       `vlan '${iface}' - wrong interface type on parent '${parentName}' ('${String(parent['type'])}' != 'eth|bond|bridge|vlan' )`,
     )
+  }
   checkMtu(all, parentName, iface)
 }
 
@@ -65,8 +69,9 @@ function checkBridge(all: Interfaces, iface: string, bridge: Interface): void {
     const isTagged = /^\S+\.\d+$/.test(name)
     const port = all.get(name)
     if (!port && !isTagged) die(`bridge '${iface}' - unable to find bridge port '${name}'`)
-    if (port?.['method'] === 'static' || port?.['method6'] === 'static')
+    if (port?.['method'] === 'static' || port?.['method6'] === 'static') {
       die(`iface ${name} - ip address can't be set on interface if bridged in ${iface}`)
+    }
     checkMtu(all, name, iface)
   }
 }

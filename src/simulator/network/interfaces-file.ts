@@ -48,13 +48,14 @@ function section(iface: string, value: Interface): string {
     if (gateway !== undefined) lines.push(`\tgateway ${String(gateway)}`)
     if (index === 0) lines.push(...optionLines(iface, value))
     const comments = value[`comments${suffix}`]
-    if (typeof comments === 'string')
+    if (typeof comments === 'string') {
       lines.push(
         ...comments
           .trimEnd()
           .split('\n')
           .map((line) => `#${line}`),
       )
+    }
   }
 
   return `${lines.join('\n')}\n`

@@ -82,8 +82,9 @@ export function applyInterfaces(world: World, node: string): void {
   for (const record of [...records.values()]) {
     if (record.node !== node || record.pending === undefined) continue
     const key = `${node}/${record.iface}`
-    if (record.pending === null) records.delete(key)
-    else {
+    if (record.pending === null) {
+      records.delete(key)
+    } else {
       const isUp = record.pending['autostart'] === 1 || record.active?.['active'] === 1
       records.put(key, {node, iface: record.iface, active: {...record.pending, ...(isUp && {active: 1})}})
     }

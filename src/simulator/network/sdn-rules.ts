@@ -72,8 +72,9 @@ export function checkOptions(kind: SdnKind, type: string, values: PropertyRecord
   const known = new Set([...(options.required ?? []), ...options.optional])
   for (const key of Object.keys(values)) if (!known.has(key)) die(`unexpected property '${key}'`)
   if (!isNew) return
-  for (const key of options.required ?? [])
+  for (const key of options.required ?? []) {
     if (values[key] === undefined) die(`missing value for required option '${key}'`)
+  }
 }
 
 /** Converts parameters to the types in the file, such as numbers and booleans. */
@@ -100,15 +101,17 @@ export function sdnValues(
 export function checkZone(world: World, id: string, zone: PropertyRecord): void {
   const missing = (kind: SdnKind, name: Json | undefined): boolean =>
     name !== undefined && !sdnObjects(world, kind).has(String(name))
-  for (const key of ['dns', 'reversedns'] as const)
+  for (const key of ['dns', 'reversedns'] as const) {
     if (missing('dns', zone[key])) paramError({[key]: `${String(zone[key])} don't exist`})
+  }
   if (zone['dnszone'] !== undefined && zone['dns'] === undefined) paramError({dnszone: 'missing dns server'})
   if (missing('ipams', zone['ipam'])) paramError({ipam: `${String(zone['ipam'])} not existing`})
   if (missing('controllers', zone['controller'])) die(`controller ${String(zone['controller'])} don't exist`)
   if (zone['type'] !== 'evpn') return
   for (const [other, value] of sdnObjects(world, 'zones')) {
-    if (other !== id && value['vrf-vxlan'] !== undefined && Number(value['vrf-vxlan']) === Number(zone['vrf-vxlan']))
+    if (other !== id && value['vrf-vxlan'] !== undefined && Number(value['vrf-vxlan']) === Number(zone['vrf-vxlan'])) {
       die(`vrf-vxlan ${Number(zone['vrf-vxlan'])} is already declared in zone ${other}`)
+    }
   }
 }
 
@@ -136,11 +139,13 @@ export function checkVnet(world: World, id: string, vnet: PropertyRecord): void 
 
   if (tag === undefined) return paramError({tag: `missing ${rules.name} tag`})
   if (Number(tag) > rules.maximum) paramError({tag: `${rules.name} tag max value is ${rules.maximum}`})
-  if (type === 'evpn' && vnet['vlanaware'] === 1)
+  if (type === 'evpn' && vnet['vlanaware'] === 1) {
     paramError({vlanaware: "vlanaware option can't be enabled with evpn plugin"})
+  }
   for (const [other, value] of sdnObjects(world, 'vnets')) {
-    if (other !== id && Number(value['tag']) === Number(tag) && value['zone'] === zoneId)
+    if (other !== id && Number(value['tag']) === Number(tag) && value['zone'] === zoneId) {
       paramError({tag: `tag ${Number(tag)} already exist in vnet ${other} in zone ${zoneId}`})
+    }
   }
 }
 
@@ -158,11 +163,13 @@ export function checkSubnet(world: World, cidr: string, subnet: PropertyRecord):
   if (vnet['vlanaware'] === 1) paramError({vnet: "you can't add a subnet on a vlanaware vnet"})
   const {gateway} = subnet
   const isPointToPoint = cidr.endsWith('/32')
-  if (typeof gateway === 'string' && !isPointToPoint && !isInside(gateway, cidr))
+  if (typeof gateway === 'string' && !isPointToPoint && !isInside(gateway, cidr)) {
     paramError({gateway: `${gateway} is not in subnet ${cidr}`})
+  }
   for (const range of dhcpRanges(subnet)) {
-    for (const key of ['start-address', 'end-address'] as const)
+    for (const key of ['start-address', 'end-address'] as const) {
       if (!isInside(range[key], cidr)) paramError({'dhcp-range': `${key} ${range[key]} is not in subnet ${cidr}`})
+    }
   }
 }
 

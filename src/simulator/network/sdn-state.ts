@@ -72,9 +72,11 @@ function pendingObjects(world: World, kind: SdnKind): SdnObjects {
   const result = new Map<string, PropertyRecord>()
   for (const id of new Set([...running.keys(), ...config.keys()])) {
     const [now, next] = [running.get(id), config.get(id)]
-    if (!next) result.set(id, {...now, state: 'deleted'})
-    else if (now) result.set(id, changedObject(now, next))
-    else {
+    if (!next) {
+      result.set(id, {...now, state: 'deleted'})
+    } else if (now) {
+      result.set(id, changedObject(now, next))
+    } else {
       const {type, ...pending} = next
       result.set(id, {...(type !== undefined && {type}), state: 'new', pending})
     }

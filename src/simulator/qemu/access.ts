@@ -102,8 +102,9 @@ export function checkDriveAccess(
       if (volid) {
         const {content} = parseVolumeName(storageConfig(call.world, volid.storage), volid.volname)
         if (content !== 'images' && content !== 'iso') paramError({[key]: "content type needs to be 'images' or 'iso'"})
-        if (content === 'iso' && !isCdrom(drive))
+        if (content === 'iso' && !isCdrom(drive)) {
           paramError({[key]: "explicit 'media=cdrom' is required for iso images"})
+        }
       }
     }
 

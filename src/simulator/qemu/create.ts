@@ -73,7 +73,9 @@ export async function createQemu(call: Call): Promise<string> {
         await startVm(world, node, vmid, task)
         task.log('restore-drive jobs finished successfully, removing all tracking block devices')
       }
-    } else if (call.flag('start') && !call.flag('ha-managed')) autostart(call, task)
+    } else if (call.flag('start') && !call.flag('ha-managed')) {
+      autostart(call, task)
+    }
   })
 }
 

@@ -112,8 +112,9 @@ function volumesToFree(world: World, guest: GuestRecord, unreferenced: boolean):
 
   for (const value of Object.values(guest.pending ?? {})) {
     if (value === null) continue
-    for (const volume of ownVolumes(world, guest.node, guest.vmid, {unused0: value}))
+    for (const volume of ownVolumes(world, guest.node, guest.vmid, {unused0: value})) {
       named.set(volumeKey(volume), volume)
+    }
   }
 
   if (unreferenced) {
@@ -135,7 +136,8 @@ function forget(world: World, vmid: number, purge: boolean): void {
   removeAccess(world, 'qemu', vmid)
   if (!purge) return
   store.of('haResources').delete(`vm:${vmid}`)
-  for (const id of [...store.of('replication').keys()])
+  for (const id of [...store.of('replication').keys()]) {
     if (id.startsWith(`${vmid}-`)) store.of('replication').delete(id)
+  }
   removeFromJobs(store, vmid)
 }

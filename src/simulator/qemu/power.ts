@@ -169,8 +169,9 @@ async function stopLocked(
   const guest = requireVm(world, node, vmid)
   if (!guest.run) return
   if (!skiplock) checkLock(guest)
-  if (!shutdown) await task.sleep(STOP_SECONDS)
-  else if (!(await obeys(world, guest, task, shutdownSeconds(guest, timeout)))) {
+  if (!shutdown) {
+    await task.sleep(STOP_SECONDS)
+  } else if (!(await obeys(world, guest, task, shutdownSeconds(guest, timeout)))) {
     if (!force) die('VM quit/powerdown failed - got timeout')
     task.log('VM still running - terminating now with SIGTERM')
     await task.sleep(STOP_SECONDS)
@@ -186,8 +187,9 @@ async function stopLocked(
 async function obeys(world: World, guest: GuestRecord, task: Task, seconds: number): Promise<boolean> {
   const isStuck = guest.run?.paused ?? guest.run?.isBootStuck
   const hasAgent = isAgentEnabled(guest) && agentAnswers(guest) !== undefined && !isStuck
-  if (isAgentEnabled(guest) && !hasAgent)
+  if (isAgentEnabled(guest) && !hasAgent) {
     task.log(`QEMU Guest Agent is not running - VM ${guest.vmid} qga command 'guest-ping' failed - got timeout`)
+  }
   // Without an agent, the request is a press of the ACPI power button.
   const isDeaf = !hasAgent && Number(guest.config['acpi'] ?? 1) === 0
   const needs = isStuck || isDeaf ? undefined : guest.behaviour?.shutdownSeconds

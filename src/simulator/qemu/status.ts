@@ -80,8 +80,9 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
     netout: usage.netout,
   }
   // since 9.0 these values come from QEMU only
-  if (!isAtLeast(world.release, '9.2') || (full && run))
+  if (!isAtLeast(world.release, '9.2') || (full && run)) {
     Object.assign(entry, {diskread: usage.diskread, diskwrite: usage.diskwrite})
+  }
   if (run) entry['pid'] = run.pid
   if (isAtLeast(world.release, '9.2')) {
     entry['memhost'] = run ? Math.floor(usage.mem * 1.1) : 0

@@ -13,8 +13,9 @@ export function quorumGate(call: Call): Promise<void> | undefined {
   const forms = call.world.ringFormsIn(call.node)
   // while a node may be about to lose quorum, changes wait until that is certain
   if (forms > 0 && !writes(call)) return undefined
-  if (forms > 0 && !call.world.willBeQuorate(call.node))
+  if (forms > 0 && !call.world.willBeQuorate(call.node)) {
     return call.world.clock.sleep(forms, {lasting: true}).then(() => refuse(call))
+  }
   return refuse(call)
 }
 

@@ -21,8 +21,9 @@ export function checkActivation(storage: StorageRecord, node: string): void {
 
 function activationError(storage: StorageRecord, node: string): string | undefined {
   const {config, storage: id, type} = storage
-  if (storage.waitingForNfsd !== undefined)
+  if (storage.waitingForNfsd !== undefined) {
     return `unable to activate storage '${id}' - directory '/mnt/pve/${id}' does not exist or is unreachable`
+  }
   if (storage.isOffline) {
     if (type !== 'pbs') return `storage '${id}' is not online`
     return `${id}: error fetching datastores - 500 Can't connect to ${config['server']}:${config['port'] ?? 8007} (No route to host)`
@@ -30,8 +31,9 @@ function activationError(storage: StorageRecord, node: string): string | undefin
 
   if (storage.lacksPassword) return `${id}: error fetching datastores - 401 Unauthorized`
   const mountPoint = storage.isUnmounted ? expectedMountPoint(storage) : undefined
-  if (mountPoint !== undefined)
+  if (mountPoint !== undefined) {
     return `unable to activate storage '${id}' - directory is expected to be a mount point but is not mounted: '${mountPoint}'`
+  }
 
   if (!storage.missingOn?.includes(node)) return undefined
   if (storage.activationError !== undefined) return storage.activationError

@@ -47,10 +47,11 @@ export function allocateVolume(world: World, request: Allocation): VolumeRecord 
   const {layout, formats} = storageType(storage.type)
   const {base, vmid} = request
   const format = request.format ?? base?.format ?? (request.prefix === 'subvol' ? 'subvol' : defaultFormat(storage))
-  if (!formats.includes(format))
+  if (!formats.includes(format)) {
     die(
       formats.length === 0 ? `can't allocate space in storage '${storage.storage}'` : `unsupported format '${format}'`,
     )
+  }
   const names = takenNames(world, storage, request.node)
   const name = request.name ?? freeName(world, storage, request, format, names)
   const volname = layout === 'file' ? `${vmid}/${name}` : name
@@ -122,12 +123,14 @@ function freeName(
   for (const volname of taken) {
     const match = DISK_PATTERN.exec(layout === 'file' ? inDirectory(volname, vmid) : volname)
     // on storages without subvolumes, names with other extensions are not in use
-    if (match && Number(match[1]) === vmid && (formats.includes('subvol') || (match[3] ?? '') === extension))
+    if (match && Number(match[1]) === vmid && (formats.includes('subvol') || (match[3] ?? '') === extension)) {
       numbers.add(Number(match[2]))
+    }
   }
 
-  for (let number = 0; number < 10_000; number++)
+  for (let number = 0; number < 10_000; number++) {
     if (!numbers.has(number)) return `${prefix}-${vmid}-disk-${number}${extension}`
+  }
   return die(`unable to allocate an image name for VM ${vmid} in storage '${storage.storage}'`)
 }
 
@@ -137,16 +140,20 @@ function inDirectory(volname: string, vmid: number): string {
 }
 
 function checkName(storage: StorageRecord, volname: string, vmid: number, name: string): void {
-  if (storageType(storage.type).layout === 'file') parseVolumeName(storage, volname)
-  else if (!new RegExp(`^(?:vm|base|subvol|basevol)-${vmid}-\\S+$`).test(name))
+  if (storageType(storage.type).layout === 'file') {
+    parseVolumeName(storage, volname)
+  } else if (!new RegExp(`^(?:vm|base|subvol|basevol)-${vmid}-\\S+$`).test(name)) {
     die(`illegal name '${name}' - should be 'vm-${vmid}-*'`)
+  }
 }
 
 function refuseTakenName(storage: StorageRecord, volname: string, name: string): never {
-  if (storageType(storage.type).layout === 'file')
+  if (storageType(storage.type).layout === 'file') {
     die(`disk image '${pathOf(storage, parseVolumeName(storage, volname))}' already exists`)
-  if (storage.type === 'zfspool')
+  }
+  if (storage.type === 'zfspool') {
     die(`zfs error: cannot create '${storage.config['pool']}/${name}': dataset already exists`)
+  }
   if (storage.type === 'rbd') die(`error with 'rbd create': rbd: create error: (17) File exists`)
   return die(
     `lvcreate '${storage.config['vgname']}/${name}' error:   Logical Volume "${name}" already exists in volume group "${storage.config['vgname']}"`,

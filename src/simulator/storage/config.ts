@@ -92,8 +92,9 @@ export function updatedConfig(
   remove: readonly string[],
 ): PropertyRecord {
   for (const option of Object.keys(params)) {
-    if (!NOT_OPTIONS.has(option) && optionKind(type, option) === 'fixed')
+    if (!NOT_OPTIONS.has(option) && optionKind(type, option) === 'fixed') {
       die(`can't change value of fixed parameter '${option}'`)
+    }
   }
 
   const changes = readOptions(type, params)
@@ -122,8 +123,9 @@ const POOL_OPTIONS: Readonly<Record<string, string>> = {lvm: 'vgname', lvmthin: 
  */
 function missingOn(world: World, type: string, config: PropertyRecord): readonly string[] {
   const option = POOL_OPTIONS[type]
-  if (option === undefined || config['base'] !== undefined || ['pve', 'rpool'].includes(String(config[option])))
+  if (option === undefined || config['base'] !== undefined || ['pve', 'rpool'].includes(String(config[option]))) {
     return []
+  }
   const same = ordered(world).filter((other) => other.config[option] === config[option])
   return [...world.store.of('nodes').keys()].filter((node) => !same.some((other) => isActiveOn(other, node)))
 }
@@ -153,8 +155,9 @@ function space(
       type === 'dir'
         ? ordered(world).find((other) => other.type !== 'dir' && isBelow(config['path'], other.config['path']))
         : undefined
-    if (lies)
+    if (lies) {
       return {totalBytes: lies.totalBytes, usedBytes: lies.usedBytes, filesystem: lies.filesystem ?? lies.storage}
+    }
     return {totalBytes: rootfsTotalBytes, usedBytes: rootfsUsedBytes, filesystem: 'root'}
   }
 
@@ -191,14 +194,16 @@ function checked(type: string, option: string, value: string): string {
     const wanted = listItems(value)
     const known = wanted.filter((item) => content.includes(broadContentType(item)))
     if (known.includes('none') && known.length > 1) die("unable to combine 'none' with other content types")
-    if (known.length === 0 && !content.includes('none'))
+    if (known.length === 0 && !content.includes('none')) {
       die(`storage does not support content type '${wanted[0] ?? ''}'`)
+    }
     return known.join(',') || 'none'
   }
 
   if (option === 'format' && !formats.includes(value)) die(`storage does not support format '${value}'`)
-  if (option === 'path' && noun === 'directory' && !/^[-/\w.@]+$/.test(value))
+  if (option === 'path' && noun === 'directory' && !/^[-/\w.@]+$/.test(value)) {
     die(`illegal path for directory storage: ${value}`)
+  }
   if (option === 'path') return value.replace(/(?<=.)\/+$/, '')
   if (option === 'nodes') return listItems(value).join(',')
   return value

@@ -67,13 +67,14 @@ function open(text: string, method: 'GET' | 'HEAD', signal: AbortSignal): Promis
   const url = new URL(text)
   const {hostname, protocol} = url
   const isLocal = hostname === 'localhost' || /^127\.\d+\.\d+\.\d+$/.test(hostname) || hostname === '[::1]'
-  if (!isLocal)
+  if (!isLocal) {
     throw new PveError(
       500,
       /^[\d.]+$|^\[/.test(hostname)
         ? `failed: Network is unreachable.`
         : `wget: unable to resolve host address '${hostname}'`,
     )
+  }
   if (protocol !== 'http:') throw new PveError(500, `ERROR: cannot verify ${hostname}'s certificate`)
   return new Promise((resolve, reject) => {
     const call = request(url, {method, signal}, (response) => {

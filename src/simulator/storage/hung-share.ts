@@ -48,8 +48,9 @@ function touches(call: Call, storage: StorageRecord): boolean {
     return content.length === 0 || content.some((type) => hasContent(storage, type))
   }
 
-  if (template === '/nodes/{node}/vzdump/extractconfig')
+  if (template === '/nodes/{node}/vzdump/extractconfig') {
     return call.required('volume').startsWith(`${storage.storage}:`)
+  }
   const usesStorage = /^\/nodes\/\{node\}\/(?:vzdump$|storage\/\{storage\}\/(?!rrd))/.test(template)
   return usesStorage && call.text('storage') === storage.storage
 }

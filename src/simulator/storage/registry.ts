@@ -79,8 +79,9 @@ export function registryImage(reference: string): RegistryImage {
   const hasHost = parts.length > 1 && /[.:]/.test(parts[0]!)
   const host = hasHost ? parts[0]! : HUB
   const name = (hasHost ? parts.slice(1) : parts).join('/')
-  if (host !== HUB)
+  if (host !== HUB) {
     return die(`pinging container registry ${host}: Get "https://${host}/v2/": dial tcp: lookup ${host}: no such host`)
+  }
   const image = IMAGES[name.includes('/') ? name : `library/${name}`]
   return image ?? die(`Error reading manifest from ${host}/${name}: requested access to the resource is denied`)
 }

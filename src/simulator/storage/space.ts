@@ -42,8 +42,9 @@ export function occupied(
   if (isThick(storage, format)) return size
   const full = preallocation === 'full' || preallocation === 'falloc' ? size : data
   if (storageType(storage.type).layout !== 'file') return data
-  if (format === 'qcow2')
+  if (format === 'qcow2') {
     return full + QCOW2_BASE + (preallocation === 'off' ? 0 : Math.ceil(size / L2_REACH) * CLUSTER)
+  }
   return format === 'raw' ? full : data
 }
 

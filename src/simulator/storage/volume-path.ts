@@ -92,8 +92,9 @@ export function createdLogLines(world: World, volume: VolumeRecord): readonly st
     ]
   }
 
-  if (volume.format === 'vmdk')
+  if (volume.format === 'vmdk') {
     return [`Formatting '${path}', fmt=vmdk size=${volume.size} compat6=off hwversion=undefined`]
+  }
   // on btrfs, a raw disk is a sparse file in a subvolume, which creates no output
   if (storage.type === 'btrfs') return []
   return [

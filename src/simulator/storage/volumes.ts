@@ -70,8 +70,9 @@ export function findVolume(world: World, volid: string, node: string): VolumeRec
       volume.node === where.node &&
       volume.parent !== undefined &&
       ownName(volume.volid) === wanted
-    )
+    ) {
       return volume
+    }
   }
 
   return undefined

@@ -39,8 +39,9 @@ export function networkSecondsLeft(world: World, {run}: GuestRecord): number {
     .filter(([key]) => /^net\d+$/.test(key))
     .map(([, value]) => parsePropertyString(String(value)))
     .filter((net) => net.get('link_down') === '1')
-  if (USES_NETWORKD.test(String(run.config['ostype'])))
+  if (USES_NETWORKD.test(String(run.config['ostype']))) {
     return disconnected.length > 0 && !run.skipsNetworkWait ? world.secondsLeft(run.startedAt, WAIT_ONLINE_SECONDS) : 0
+  }
   const usesDhcp = disconnected.some((net) => [net.get('ip'), net.get('ip6')].includes('dhcp'))
   return usesDhcp ? world.secondsLeft(run.startedAt, DHCP_SECONDS) : 0
 }

@@ -52,8 +52,9 @@ function requestOf(node: string, words: readonly string[]): ToolRequest | undefi
   const create = (params: ApiRequest['params']) => ({method: 'POST', path: guests, params})
   if (tool === 'qmrestore') return create({...optionsOf(rest.slice(2)), archive: first, vmid: second})
   if (tool === 'qm' && first === 'create') return create({...optionsOf(rest.slice(2)), vmid: second})
-  if (tool === 'pct' && first === 'restore')
+  if (tool === 'pct' && first === 'restore') {
     return create({...optionsOf(rest.slice(3)), vmid: second, ostemplate: third, restore: '1'})
+  }
   if (first === 'set') return {method: 'PUT', path: `${guests}/${second}/config`, params: optionsOf(rest.slice(2))}
   return undefined
 }

@@ -140,13 +140,15 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
       const [verb, vmid, separator, ...words] = args
       if (verb !== 'exec' || separator !== '--') return tool('pct', args)
       const guest = world.store.of('guests').get(Number(vmid))
-      if (guest?.type !== 'lxc' || guest.node !== node)
+      if (guest?.type !== 'lxc' || guest.node !== node) {
         return failed(`Configuration file 'nodes/${node}/lxc/${vmid}.conf' does not exist`, PCT_FAILED)
+      }
       if (!guest.run) return failed(`container '${vmid}' not running!`, PCT_FAILED)
       const container = guestMachine(world, guest)
       const [program = ''] = words
-      if (findProgram(container, LOCAL_FOLDERS, program) !== undefined)
+      if (findProgram(container, LOCAL_FOLDERS, program) !== undefined) {
         return failed(`lxc-attach: ${vmid}: No such file or directory - Failed to exec "${program}"`, NOT_FOUND)
+      }
       return container.run(words, input)
     },
     'ha-manager'(args) {
@@ -165,8 +167,9 @@ function runProgram(machine: Machine, own: Programs, words: readonly string[], i
   const {name} = machine
   const shell = scriptOf(words)
   const header = parseScriptHeader(shell?.script ?? '')
-  if (header?.name === 'list-updates')
+  if (header?.name === 'list-updates') {
     throw new NotSimulated(`upgrade the packages of ${name}; it only simulates apt in guests`)
+  }
   if (header !== undefined) throw new NotSimulated(`run the script ${header.name} on ${name}`)
   if (shell !== undefined) return runScript(machine, shell.script, shell.args, input)
   const programs: Programs = {

@@ -100,8 +100,9 @@ function runRedirected(shell: Shell, tokens: readonly Token[], input: Input): Co
   const content = source === undefined ? undefined : read(source)
   if (source !== undefined && content === undefined) return failed(`sh: 1: cannot open ${source}: No such file`, 2)
   let result = runCommand(shell, words, content === undefined ? input : () => content)
-  if (tokens.some((token) => 'operator' in token && token.operator === '2>&1'))
+  if (tokens.some((token) => 'operator' in token && token.operator === '2>&1')) {
     result = {...result, stdout: result.stdout + result.stderr, stderr: ''}
+  }
   const target = files.get('>') ?? files.get('>>')
   if (target === undefined) return result
   const before = files.has('>>') ? (machine.readFile(target) ?? '') : ''

@@ -65,9 +65,11 @@ export function ext4LogLines(bytes: number, uuid: string): readonly string[] {
   const lines: string[] = []
   for (const block of backups) {
     const last = lines.at(-1)
-    if (last === undefined) lines.push(`\t${block}`)
-    else if (`${last}, ${block}`.length < 72) lines[lines.length - 1] = `${last}, ${block}`
-    else {
+    if (last === undefined) {
+      lines.push(`\t${block}`)
+    } else if (`${last}, ${block}`.length < 72) {
+      lines[lines.length - 1] = `${last}, ${block}`
+    } else {
       lines[lines.length - 1] = `${last}, `
       lines.push(`\t${block}`)
     }

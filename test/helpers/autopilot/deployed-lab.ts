@@ -137,8 +137,9 @@ export class DeployedLab {
 
   #replaceContainer(): void {
     sinon.stub(DeployedContainer.prototype, 'pushFiles').callsFake((files) => {
-      for (const {content, path: name} of files)
+      for (const {content, path: name} of files) {
         this.container.write(name, Buffer.from(content).toString().replaceAll(FOLDER, this.container.path), 0o600)
+      }
       return okAsync('')
     })
     sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script, {words = []} = {}) => {
@@ -162,8 +163,9 @@ export class DeployedLab {
       if (keyLine === undefined) {
         // The nodes of a cluster share one authorized_keys file.
         const isNode = (other: string): boolean => (this.#gatePrograms.get(other) ?? '') !== ''
-        for (const other of isNode(address) ? [...this.authorized].filter(isNode) : [address])
+        for (const other of isNode(address) ? [...this.authorized].filter(isNode) : [address]) {
           this.authorized.delete(other)
+        }
       } else {
         this.authorized.add(address)
         this.keyLines.set(address, keyLine)

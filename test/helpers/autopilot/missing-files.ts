@@ -94,7 +94,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     expect(problems.join()).to.contain(at('trip/app.db')).and.contain('--in-place')
   })
 
-  for (const git of ['notes/.git', 'bare'])
+  for (const git of ['notes/.git', 'bare']) {
     it(`the Git directory ${git} comes back only as a whole`, async () => {
       const ref = `${git}/refs/heads/main`
       for (const name of [`${git}/HEAD`, `${git}/objects/ab/cd`, ref]) lab.write(name, name)
@@ -114,6 +114,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
       expect((await succeeded(lab.putBack())).problems).to.deep.equal([])
       expect(contentsOf(at(git))).to.deep.equal(whole)
     })
+  }
 
   it('a file whose name is not UTF-8 comes back', async () => {
     const file = Buffer.from(at('trip/caf\u00E9'), 'latin1')

@@ -82,19 +82,31 @@ export function applyChanges(root: string, list: readonly Change[], outside: str
     const chosen = bytes(existing[choice % existing.length] ?? root)
     const stats = fs.lstatSync(chosen)
     const isRoot = existing.length === 0
-    if (action === 'write') fs.writeFileSync(clear(root, path), choice % 10 === 0 ? '' : `text ${choice}`)
-    else if (action === 'mkdir') fs.mkdirSync(clear(root, path))
-    else if (action === 'symlink') fs.symlinkSync(`target ${choice % 3}`, clear(root, path))
-    else if (action === 'touch') fs.lutimesSync(chosen, 1, 1e9 + choice / 8)
-    else if (action === 'chown' && process.getuid?.() === 0) fs.lchownSync(chosen, choice, choice + 1)
-    else if (action === 'chmod' && !stats.isSymbolicLink()) fs.chmodSync(chosen, 0o700 | ((choice * 67) & 0o3077))
-    else if (action === 'corrupt' && stats.isFile()) keepSizeAndTime(chosen, stats.size, spare)
-    else if (action === 'delete' && !isRoot) remove(chosen.toString('latin1'))
-    else if (action === 'escape' && !isRoot)
+    if (action === 'write') {
+      fs.writeFileSync(clear(root, path), choice % 10 === 0 ? '' : `text ${choice}`)
+    } else if (action === 'mkdir') {
+      fs.mkdirSync(clear(root, path))
+    } else if (action === 'symlink') {
+      fs.symlinkSync(`target ${choice % 3}`, clear(root, path))
+    } else if (action === 'touch') {
+      fs.lutimesSync(chosen, 1, 1e9 + choice / 8)
+    } else if (action === 'chown' && process.getuid?.() === 0) {
+      fs.lchownSync(chosen, choice, choice + 1)
+    } else if (action === 'chmod' && !stats.isSymbolicLink()) {
+      fs.chmodSync(chosen, 0o700 | ((choice * 67) & 0o3077))
+    } else if (action === 'corrupt' && stats.isFile()) {
+      keepSizeAndTime(chosen, stats.size, spare)
+    } else if (action === 'delete' && !isRoot) {
+      remove(chosen.toString('latin1'))
+    } else if (action === 'escape' && !isRoot) {
       fs.symlinkSync(outside, clear(root, chosen.toString('latin1').slice(root.length + 1)))
-    else if (action === 'rename' && !isRoot) fs.renameSync(chosen, spare)
-    else if (action === 'link' && stats.isFile()) fs.linkSync(chosen, spare)
-    else if (action === 'fifo') execFileSync('mkfifo', [spare])
+    } else if (action === 'rename' && !isRoot) {
+      fs.renameSync(chosen, spare)
+    } else if (action === 'link' && stats.isFile()) {
+      fs.linkSync(chosen, spare)
+    } else if (action === 'fifo') {
+      execFileSync('mkfifo', [spare])
+    }
     if (fs.lstatSync(spare, {throwIfNoEntry: false}) !== undefined) fs.renameSync(spare, clear(root, path))
   }
 }

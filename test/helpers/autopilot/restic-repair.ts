@@ -14,9 +14,11 @@ export function repairRepository(folder: string, searchPath = process.env['PATH'
     restic('check', '--read-data')
   } catch (error) {
     const report = (error as {stderr: string}).stderr
-    for (const file of fs.readdirSync(path.join(folder, 'data'), {recursive: true, encoding: 'utf8'}))
-      if (file.length > 64 && report.includes(path.basename(file).slice(0, 8)))
+    for (const file of fs.readdirSync(path.join(folder, 'data'), {recursive: true, encoding: 'utf8'})) {
+      if (file.length > 64 && report.includes(path.basename(file).slice(0, 8))) {
         fs.rmSync(path.join(folder, 'data', file))
+      }
+    }
   }
 
   const minor = Number(restic('version').split('.')[1])

@@ -94,8 +94,9 @@ export class UnraidServer {
 
   async start(): Promise<void> {
     const at = (name: string): string => this.docker.at(name)
-    for (const folder of ['/mnt/user', '/mnt/cache', '/mnt/disk1', '/root', '/usr/local/bin', '/var/lib/docker'])
+    for (const folder of ['/mnt/user', '/mnt/cache', '/mnt/disk1', '/root', '/usr/local/bin', '/var/lib/docker']) {
       fs.mkdirSync(this.at(folder), {recursive: true})
+    }
     fs.cpSync(FIXTURES, this.at(SCRIPTS), {recursive: true})
     this.write('/boot/config/docker.cfg', 'DOCKER_ENABLED="yes"\r\n')
     this.write('/boot/config/domain.cfg', 'SERVICE="disable"\n')

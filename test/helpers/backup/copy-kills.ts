@@ -87,11 +87,14 @@ export async function copyKills(
   let again = (): void => {}
   for (let [round, copied] = [1, 0]; round <= kills + cuts; copied++) {
     const isCut = round > kills
-    if (place === 'usb') await backUp()
-    else if (copied % TIMES === 0) {
+    if (place === 'usb') {
+      await backUp()
+    } else if (copied % TIMES === 0) {
       await backUp()
       again = lab.keep()
-    } else again()
+    } else {
+      again()
+    }
     const moment = random.next() * (1 + AFTERWARDS)
     // The server either returns immediately, becomes unreachable, or stops responding.
     const outage = random.pick([undefined, 'away', 'silent'] as const)

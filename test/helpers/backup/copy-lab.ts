@@ -19,8 +19,9 @@ export function quickRepository(): ReadonlyMap<string, Buffer> {
 }
 
 export function putQuickRepository(folder: string): void {
-  for (const name of ['data', 'index', 'keys', 'locks', 'snapshots'])
+  for (const name of ['data', 'index', 'keys', 'locks', 'snapshots']) {
     fs.mkdirSync(path.join(folder, name), {recursive: true})
+  }
   for (const [name, data] of quickRepository()) fs.writeFileSync(path.join(folder, name), data)
 }
 

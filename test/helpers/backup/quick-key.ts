@@ -41,8 +41,9 @@ export function quickenKeys(repository: string, defaultPassword = ''): void {
 /** Creates an empty repository like `restic init`, which spends three seconds of CPU on calibrating the cost of its key. */
 export function initQuickRepository(repository: string, password: string): void {
   const shards = Array.from({length: 256}, (_, shard) => `data/${shard.toString(16).padStart(2, '0')}`)
-  for (const name of ['index', 'keys', 'locks', 'snapshots', ...shards])
+  for (const name of ['index', 'keys', 'locks', 'snapshots', ...shards]) {
     fs.mkdirSync(path.join(repository, name), {recursive: true, mode: 0o700})
+  }
   const secret = randomBytes(64)
   const part = (start: number, end: number): string => secret.subarray(start, end).toString('base64')
   const masterKey = {encrypt: part(0, 32), mac: {k: part(32, 48), r: part(48, 64)}}

@@ -87,7 +87,7 @@ export function describeDocuments(documents: readonly string[]): void {
   before(() => void (cache = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cache-'))))
   after(() => fs.rmSync(cache, {recursive: true, force: true, maxRetries: 10}))
 
-  for (const document of documents)
+  for (const document of documents) {
     it(`${document} shows commands that succeed, and what they print`, () => {
       const text = fs.readFileSync(path.join(root, document), 'utf8')
       const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-reader-'))
@@ -137,4 +137,5 @@ export function describeDocuments(documents: readonly string[]): void {
 
       expect(done, 'commands in console blocks').to.have.length.above(0)
     })
+  }
 }

@@ -68,8 +68,9 @@ async function execute(
   const savedExitCode = process.exitCode
   let exitCode = 0
 
-  for (const name of Object.keys(process.env))
+  for (const name of Object.keys(process.env)) {
     if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG)$/.test(name)) delete process.env[name]
+  }
   Object.assign(
     process.env,
     {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', HOMELAB_STEP_DELAY_MS: 'Infinity'},
@@ -180,8 +181,9 @@ const sources = once(async () => {
   const fromSources = (target: string) => target.replace('./dist/', './src/')
   pjson.oclif.commands.target = fromSources(pjson.oclif.commands.target)
   pjson.oclif.helpClass.target = `${fromSources(pjson.oclif.helpClass.target)}.ts`
-  for (const [event, target] of Object.entries<string>(pjson.oclif.hooks))
+  for (const [event, target] of Object.entries<string>(pjson.oclif.hooks)) {
     pjson.oclif.hooks[event] = `${fromSources(target)}.ts`
+  }
   const plugin = new Plugin({
     errorOnManifestCreate: true,
     ignoreManifest: true,

@@ -24,8 +24,9 @@ export async function runProcess(
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const texts = {stdout: '', stderr: ''}
-  for (const stream of ['stdout', 'stderr'] as const)
+  for (const stream of ['stdout', 'stderr'] as const) {
     child[stream].setEncoding('utf8').on('data', (text: string) => (texts[stream] += text))
+  }
   const exitCode = await new Promise<number | null>((resolve, reject) => {
     child.on('error', reject).on('close', resolve)
   })

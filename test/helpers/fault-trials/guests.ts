@@ -57,8 +57,9 @@ const FAULTS: readonly GuestFault[] = [
     before({cluster, disks, guest}) {
       const key = disks.at(-1)!
       const value = `${String(guest.config[key]).replace(/,backup=\d/, '')},backup=0`
-      if (key !== 'rootfs')
+      if (key !== 'rootfs') {
         cluster.simulator.world.store.of('guests').update(guest.vmid, {config: {...guest.config, [key]: value}})
+      }
     },
     names: ({disks}) => [disks.at(-1) === 'rootfs' ? '' : disks.at(-1)!],
   },
@@ -140,8 +141,9 @@ export async function guestFaultTrials(seed: number, guests: number, withFaults:
       const status = (await home.status()).get(service.name)
       const said = [...complaints, ...home.alertsOf(service), JSON.stringify(status)].join('\n')
       const title = `${fault?.name}, ${service.name}`
-      if (fault !== undefined && !fault.names(place).some((word) => said.includes(word)))
+      if (fault !== undefined && !fault.names(place).some((word) => said.includes(word))) {
         report.silent.push(`${title}: ${said}`)
+      }
       for (const {id} of await home.good(service)) {
         const archive = archivesOf(place).find(({volid}) => volid === id)
         const saved = Object.keys((archive && backupContents(archive)?.disks) ?? {})

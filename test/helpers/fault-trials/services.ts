@@ -103,8 +103,9 @@ function fill(die: Dice, part: TrialPart): void {
   if (process.getuid?.() === 0 && die.chance(0.25)) {
     fs.mkdirSync(diskIn(part), {recursive: true})
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'server:/disk', diskIn(part)])
-    for (let index = 0; index < 8; index++)
+    for (let index = 0; index < 8; index++) {
       fs.writeFileSync(path.join(diskIn(part), `${index}.txt`), noise(die, 100, 600))
+    }
   }
 
   for (let index = die.between(14, 20); index > 0; index--) addFile(die, part)

@@ -152,8 +152,9 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
 
 function copyOnDisk(die: Dice, home: TrialHome, destination: DestinationName): {settings: object; tamperer: Tamperer} {
   const root = home.at(COPY)
-  if (destination === 'archive folder')
+  if (destination === 'archive folder') {
     return {settings: {name: COPY, root, backend: 'files'}, tamperer: archiveTamperer(die, root)}
+  }
   putQuickRepository(root)
   const settings = {name: COPY, repository: root, repository_password: QUICK_PASSWORD}
   return {settings, tamperer: resticTamperer(die, root, root)}

@@ -159,8 +159,9 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   const {copy, home, service, tamperer} = site
   const complaints = [...(await site.night()), ...(await site.night())]
   const [newest, older] = home.recorded(service, copy)
-  if (complaints.length > 0 || newest === undefined || older === undefined)
+  if (complaints.length > 0 || newest === undefined || older === undefined) {
     return [`two ordinary nights failed: ${complaints.join('; ')}`]
+  }
   const expectState = async (state: Verdict['state']): Promise<void> => {
     const status = (await home.status()).get(service.name)!
     if (status.state !== state) throw new Error(`expected the state ${state}: ${JSON.stringify(status)}`)
@@ -179,8 +180,9 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   const deviations: string[] = []
   if (observer === 'status') await home.status()
   if (observer === 'the next night') complaints.push(...(await site.night()))
-  if (observer === 'backup verify' && (await home.verify(service, copy)) !== (expected === INTACT))
+  if (observer === 'backup verify' && (await home.verify(service, copy)) !== (expected === INTACT)) {
     deviations.push(`backup verify ${expected === INTACT ? 'failed' : 'passed'}`)
+  }
 
   // No scan from here on: the observer alone must have recorded the verdict.
   const status = home.recordedStatus().get(service.name)!
@@ -200,12 +202,14 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   if (findings.some((finding) => finding.destination !== copy)) deviations.push('a finding names another destination')
   const alerts = home.alertsOf(service)
   const failureAlerts = isNightFailed && copy === undefined ? 1 : 0
-  if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts)
+  if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts) {
     deviations.push(`alerts: ${JSON.stringify(alerts)}`)
+  }
   if (verdict.state === 'unknown') return deviations
 
   const hasNewReplica = verified.some(({id}) => id !== newest.id && id !== older.id)
-  if (observer === 'the next night' && !isNightFailed && !hasNewReplica)
+  if (observer === 'the next night' && !isNightFailed && !hasNewReplica) {
     deviations.push(`no new replica: ${complaints.join('; ')}`)
+  }
   return [...deviations, ...(await site.lies(verified))]
 }

@@ -6,7 +6,8 @@ export function removeFolder(folder: string): void {
   const mounts = fs.existsSync('/proc/self/mounts') ? fs.readFileSync('/proc/self/mounts', 'utf8').split('\n') : []
   for (const point of mounts
     .map((line) => line.split(' ')[1] ?? '')
-    .filter((mountPoint) => mountPoint.startsWith(`${folder}/`)))
+    .filter((mountPoint) => mountPoint.startsWith(`${folder}/`))) {
     execFileSync('umount', [point])
+  }
   fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
 }

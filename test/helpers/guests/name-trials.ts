@@ -204,15 +204,18 @@ async function nameTrial(
     const named = new Set(commands.flatMap(({names}) => names))
     for (const [vmid, {name, state}] of before) {
       const now = after.get(vmid)
-      if (!named.has(name) && (now === undefined || stateOf(now) !== state))
+      if (!named.has(name) && (now === undefined || stateOf(now) !== state)) {
         wrongs.push(`${name} (${vmid}) has changed`)
+      }
     }
 
     const names = guests().map(nameOf)
-    for (const name of NAMES)
+    for (const name of NAMES) {
       if (names.filter((other) => other === name).length > 1) wrongs.push(`two guests are ${name}`)
-    if (ends.includes('ambiguous-name') || ends.includes('unexpected'))
+    }
+    if (ends.includes('ambiguous-name') || ends.includes('unexpected')) {
       wrongs.push('a command does not know what to do')
+    }
     if (wrongs.length > 0) return [`seed ${seed}: ${wrongs.join(', ')} after:`, ...history]
   }
 

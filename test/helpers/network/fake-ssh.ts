@@ -70,7 +70,8 @@ exec /bin/sh -c "$*"
 /** Puts programs named ssh, scp, sftp and ping into a folder for the PATH. They fail, and `calls` returns how they were called. */
 export function forbidSsh(folder: string): {calls(): string} {
   const log = path.join(folder, 'forbidden.log')
-  for (const name of ['ssh', 'scp', 'sftp', 'ping'])
+  for (const name of ['ssh', 'scp', 'sftp', 'ping']) {
     fs.writeFileSync(path.join(folder, name), `#!/bin/sh\necho "${name} $*" >>'${log}'\nexit 255\n`, {mode: 0o755})
+  }
   return {calls: () => (fs.existsSync(log) ? fs.readFileSync(log, 'utf8') : '')}
 }

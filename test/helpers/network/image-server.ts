@@ -69,12 +69,17 @@ export class ImageServer {
   private answer({method, url = ''}: http.IncomingMessage, response: http.ServerResponse): void {
     this.requested.push(`${method} ${url}`)
     const sum = this.published ?? this.sha256
-    if (this.silent && !url.endsWith('.img')) response.writeHead(404).end()
-    else if (url === '/SHA256SUMS') response.end(`${'0'.repeat(64)} *other.vmdk\n${sum} *lab-cloudimg-amd64.img\n`)
-    else if (url === '/other.img.sha256') response.end(`${sum}  other-build-7.img\n`)
-    else if (url.endsWith('.img')) {
+    if (this.silent && !url.endsWith('.img')) {
+      response.writeHead(404).end()
+    } else if (url === '/SHA256SUMS') {
+      response.end(`${'0'.repeat(64)} *other.vmdk\n${sum} *lab-cloudimg-amd64.img\n`)
+    } else if (url === '/other.img.sha256') {
+      response.end(`${sum}  other-build-7.img\n`)
+    } else if (url.endsWith('.img')) {
       response.setHeader('content-length', this.image.length)
       response.end(method === 'GET' ? this.image : undefined)
-    } else response.writeHead(404).end()
+    } else {
+      response.writeHead(404).end()
+    }
   }
 }

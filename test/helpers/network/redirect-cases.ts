@@ -11,11 +11,15 @@ export function redirectingServer(): http.Server {
       '/to-other-host': 'https://sso.example.org/login',
       '/to-file': 'file:///etc/passwd',
     }
-    if (url in redirects) response.writeHead(301, {location: redirects[url]}).end()
-    else if (url === '/session' && headers.cookie !== 'id=1')
+    if (url in redirects) {
+      response.writeHead(301, {location: redirects[url]}).end()
+    } else if (url === '/session' && headers.cookie !== 'id=1') {
       response.writeHead(302, {location: url, 'set-cookie': 'id=1; Path=/'}).end()
-    else if (url.startsWith('/error')) response.writeHead(502).end()
-    else response.end('welcome')
+    } else if (url.startsWith('/error')) {
+      response.writeHead(502).end()
+    } else {
+      response.end('welcome')
+    }
   })
 }
 

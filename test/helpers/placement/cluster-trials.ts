@@ -85,14 +85,16 @@ export function explainTrial(seed: number): Promise<string[]> {
 
       for (const {node, reason} of rejected as Row[]) {
         const {fair} = oracle.obstacles(guest, node, {localDisks})
-        if (meaningOf(reason)?.some((obstacle) => fair.has(obstacle)) !== true)
+        if (meaningOf(reason)?.some((obstacle) => fair.has(obstacle)) !== true) {
           faults.push(`${guest.vmid} may not go to ${node}, for no reason: ${reason}`)
+        }
       }
 
       const node = die.pick(oracle.nodes())
       const named = await cluster.run([...argv, '--to', node, '--json'])
-      if (named.exitCode !== ((ranked as Row[]).some((row) => row.node === node) ? 0 : 8))
+      if (named.exitCode !== ((ranked as Row[]).some((row) => row.node === node) ? 0 : 8)) {
         faults.push(`${guest.vmid} --to ${node}: exit ${named.exitCode}, against the list`)
+      }
     }
 
     if (cluster.requests.some(({method}) => method !== 'GET')) faults.push('explaining has changed something')
@@ -120,8 +122,9 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     const before = states(oracle)
     const dry = await run('drain', node, '--dry-run', ...flags)
     const plan = dry.json()
-    if (dry.exitCode !== 0 || cluster.requests.some(({method}) => method !== 'GET'))
+    if (dry.exitCode !== 0 || cluster.requests.some(({method}) => method !== 'GET')) {
       faults.push(`a plan ends with ${dry.exitCode}, or has changed something: ${dry.stdout}`)
+    }
     checkPlan(trial, node, plan, request)
 
     watchMemory(trial, ceiling / 100)
@@ -135,8 +138,9 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
         drained.exitCode !== 8 ||
         cluster.requests.some(({method}) => method !== 'GET') ||
         differ(before, after) !== ''
-      )
+      ) {
         faults.push(`what is not possible ends with ${drained.exitCode}, or has changed something`)
+      }
       return
     }
 
@@ -149,13 +153,16 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     // The nodes are ranked again, and their load may have changed since the dry run.
     const moved = new Map((drained.json().moved as Row[]).map(({to, vmid}) => [vmid, to]))
     const planned = (plan.moves as Row[]).map(({vmid}) => vmid)
-    if (planned.some((vmid) => !moved.has(vmid)) || moved.size !== planned.length)
+    if (planned.some((vmid) => !moved.has(vmid)) || moved.size !== planned.length) {
       faults.push(`moved ${[...moved.keys()].join()} instead of ${planned.join()}`)
+    }
     for (const [vmid, state] of after) {
-      if (moved.has(vmid) && (state.node !== moved.get(vmid) || state.status !== before.get(vmid)?.status))
+      if (moved.has(vmid) && (state.node !== moved.get(vmid) || state.status !== before.get(vmid)?.status)) {
         faults.push(`${vmid} is ${state.status} on ${state.node}, and was to go to ${moved.get(vmid)}`)
-      if (!touched.has(vmid) && JSON.stringify(state) !== JSON.stringify(before.get(vmid)))
+      }
+      if (!touched.has(vmid) && JSON.stringify(state) !== JSON.stringify(before.get(vmid))) {
         faults.push(`${vmid} has changed, and was to stay`)
+      }
     }
 
     const home = await run('return', node, ...parallel)
@@ -220,8 +227,9 @@ function checkPlan(
       .map(({vmid}) => vmid)
       .sort()
       .join()
-  )
+  ) {
     faults.push(`${reported.join()} are in the plan`)
+  }
   const coming = new Map<string, number>()
   for (const {to, vmid} of plan.moves) {
     const guest = oracle.guest(vmid)!
@@ -232,12 +240,14 @@ function checkPlan(
     if (guest.run !== undefined) coming.set(to, (coming.get(to) ?? 0) + oracle.memoryOf(guest))
   }
 
-  for (const [to, bytes] of coming)
+  for (const [to, bytes] of coming) {
     if (oracle.promised(to) + bytes > request.ceiling * oracle.total(to)) faults.push(`${to} is to be too full`)
+  }
   const running = here.filter(({run}) => run !== undefined)
   const stays = plan.blocked.filter(({vmid}) => oracle.guest(vmid)?.run !== undefined)
-  if (stays.length > 0 && running.length <= MAX_TO_SEARCH && canLeave(oracle, node, running, request))
+  if (stays.length > 0 && running.length <= MAX_TO_SEARCH && canLeave(oracle, node, running, request)) {
     faults.push(`all could leave, and ${stays.map(({reason, vmid}) => `${vmid}: ${reason}`).join('; ')}`)
+  }
 }
 
 /** Checks by exhaustive search whether all the guests fit on other nodes under the strictest rules. */

@@ -76,8 +76,9 @@ async function drainTrial(seed: number): Promise<{wrongs: string[]; kills: numbe
     }
   }
 
-  if (random() < 0.3) await untilDone(drain, outActs, 1, false)
-  else {
+  if (random() < 0.3) {
+    await untilDone(drain, outActs, 1, false)
+  } else {
     await untilDone(drain, outActs, 1 + Math.floor(random() * 3))
     lab.rest()
     if (differ(lab.state(), goal)) {

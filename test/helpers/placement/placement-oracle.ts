@@ -128,21 +128,24 @@ export class Oracle {
     }
 
     // A container is stopped for migration, and only ZFS can transfer its snapshots.
-    for (const {config} of snapshots)
+    for (const {config} of snapshots) {
       for (const {key, storage} of this.disks(config, guest.type)) {
         if (key.startsWith('unused') || this.isShared(storage)) continue
         const {type} = this.world.store.of('storages').get(storage)!
         if (guest.type === 'lxc' && type !== 'zfspool') hard.add('snapshot')
         if (guest.type === 'qemu' && live) hard.add('snapshot')
       }
-    for (const [key, value] of Object.entries(guest.config))
+    }
+    for (const [key, value] of Object.entries(guest.config)) {
       if (
         guest.type === 'lxc' &&
         /^mp\d+$/.test(key) &&
         String(value).startsWith('/') &&
         !/,shared=1/.test(String(value))
-      )
+      ) {
         hard.add('device')
+      }
+    }
   }
 
   private devices(guest: GuestRecord, to: string, live: boolean, hard: Set<Obstacle>): void {
@@ -155,12 +158,14 @@ export class Oracle {
 
       if (!/^(?:hostpci|usb)\d+$/.test(key) || text === 'spice') continue
       const id = /mapping=([^,]+)/.exec(text)?.[1]
-      if (id === undefined) hard.add('device')
-      else {
+      if (id === undefined) {
+        hard.add('device')
+      } else {
         const kind = key.startsWith('usb') ? 'usb' : 'pci'
         const maps = this.world.store.of('mappings').get(`${kind}/${id}`)?.['map']
-        if (!(Array.isArray(maps) && maps.some((map) => String(map).split(',').includes(`node=${to}`))))
+        if (!(Array.isArray(maps) && maps.some((map) => String(map).split(',').includes(`node=${to}`)))) {
           hard.add('mapping')
+        }
         if (live) hard.add('mapped')
       }
     }
@@ -171,8 +176,9 @@ export class Oracle {
     const resource = this.world.store.of('haResources').get(sid)
     if (resource === undefined || resource['state'] === 'ignored') return
     const group = this.world.store.of('haGroups').get(String(resource['group'] ?? ''))
-    if (group !== undefined)
+    if (group !== undefined) {
       this.nodeWish(String(group['nodes']), group['restricted'] === 1, group['nofailback'] !== 1, to, hard, fair)
+    }
     for (const rule of this.world.store.of('haRules').values()) {
       const members = String(rule['resources']).split(',')
       if (!members.includes(sid)) continue

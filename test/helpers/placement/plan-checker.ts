@@ -45,15 +45,19 @@ export function staticFaults(
     const copied = disk.kind === 'disk' && !isShared(disk.storage, facts)
     const name = copied ? (policy.storageMap?.[disk.storage] ?? disk.storage) : disk.storage
     const storage = facts.storages.find((candidate) => candidate.node === to && candidate.storage === name)
-    if (!storage?.available) faults.push(`${name} is not on ${to}`)
-    else if (copied && !storage.content.includes(guest.type === 'qemu' ? 'images' : 'rootdir'))
+    if (!storage?.available) {
+      faults.push(`${name} is not on ${to}`)
+    } else if (copied && !storage.content.includes(guest.type === 'qemu' ? 'images' : 'rootdir')) {
       faults.push(`${name} on ${to} takes no disks`)
+    }
   }
 
-  for (const bridge of guest.needs?.bridges ?? [])
+  for (const bridge of guest.needs?.bridges ?? []) {
     if (node.bridges !== undefined && !node.bridges.has(bridge)) faults.push(`no ${bridge} on ${to}`)
-  for (const {kind, mapping} of guest.needs?.devices ?? [])
+  }
+  for (const {kind, mapping} of guest.needs?.devices ?? []) {
     if (node.mappings !== undefined && !node.mappings.has(`${kind}:${mapping}`)) faults.push(`no ${mapping} on ${to}`)
+  }
   const rule = facts.rules.nodeAffinities.find(({vmids}) => vmids.has(guest.vmid))
   if (guest.ha !== undefined && rule !== undefined) {
     if (rule.strict && !rule.nodes.has(to)) faults.push(`${rule.name} forbids ${to}`)
@@ -75,8 +79,9 @@ function loads(facts: PlacementFacts, where: (guest: PlacementGuest) => readonly
   const first = new Map<string, number>()
   for (const guest of facts.guests) first.set(guest.node, (first.get(guest.node) ?? 0) + memoryOf(guest))
   for (const [node, used] of now) now.set(node, used - (first.get(node) ?? 0))
-  for (const guest of facts.guests)
+  for (const guest of facts.guests) {
     for (const node of where(guest)) now.set(node, (now.get(node) ?? 0) + memoryOf(guest))
+  }
   return now
 }
 
@@ -114,9 +119,11 @@ function crowdFaults(
 export function tiedTo(vmid: number, facts: PlacementFacts): PlacementGuest[] {
   const tied = [vmid]
   for (const tiedGuest of tied) {
-    for (const {affinity, vmids} of facts.rules.resourceAffinities)
-      if (affinity === 'positive' && vmids.has(tiedGuest))
+    for (const {affinity, vmids} of facts.rules.resourceAffinities) {
+      if (affinity === 'positive' && vmids.has(tiedGuest)) {
         tied.push(...[...vmids].filter((other) => !tied.includes(other)))
+      }
+    }
   }
 
   return facts.guests.filter((guest) => tied.includes(guest.vmid))
@@ -177,7 +184,9 @@ export function playMoves(
         at.set(vmid, [to])
         over.add(vmid)
       }
-    } else return [...faults, 'the plan waits for itself']
+    } else {
+      return [...faults, 'the plan waits for itself']
+    }
 
     faults.push(...crowdFaults(facts, policy, where, before))
     if (faults.length > 0) return faults

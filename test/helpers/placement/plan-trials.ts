@@ -49,8 +49,9 @@ export function tryPlans(seed: number): string[] {
           ),
         ),
     )
-    if (plan.exhaustive && moved.size !== placed)
+    if (plan.exhaustive && moved.size !== placed) {
       faults.push(`${moved.size} of ${groups} groups leave, ${placed} could`)
+    }
     if (placed === groups && plan.blocked.some(({running}) => running)) faults.push('a complete plan exists')
     if (!plan.exhaustive) faults.push('a small cluster, and not searched to the end')
   }
@@ -70,8 +71,9 @@ function drainFaults(
   const moved = new Map(plan.moves.map(({to, vmid}) => [vmid, to]))
   const reported = [...plan.moves, ...plan.blocked, ...plan.staying].map(({vmid}) => vmid)
   const here = facts.guests.filter(({node}) => leaving.has(node)).map(({vmid}) => vmid)
-  if (reported.sort((a, b) => a - b).join() !== here.sort((a, b) => a - b).join())
+  if (reported.sort((a, b) => a - b).join() !== here.sort((a, b) => a - b).join()) {
     faults.push(`guests forgotten or told twice: ${reported.join()} of ${here.join()}`)
+  }
   for (const {to, vmid} of plan.moves) {
     const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (leaving.has(to)) faults.push(`${vmid} goes to ${to}, which is to be empty`)
@@ -87,8 +89,9 @@ function drainFaults(
   })
   const bearable = {fail: stuck.length === 0, leave: true, shutdown: stubborn.length === 0}[whenBlocked]
   if (plan.possible !== bearable) faults.push('possible says the wrong thing')
-  if (plan.shutdowns.length !== (whenBlocked === 'shutdown' ? stuck.length - stubborn.length : 0))
+  if (plan.shutdowns.length !== (whenBlocked === 'shutdown' ? stuck.length - stubborn.length : 0)) {
     faults.push('shutdowns')
+  }
   if (plan.blocked.some(({reason}) => reason === '')) faults.push('a guest is blocked without a reason')
   for (const {afterBytes, beforeBytes, ceilingBytes = 0, node, peakBytes} of plan.nodes) {
     if (peakBytes > Math.max(ceilingBytes, beforeBytes) || afterBytes > peakBytes) faults.push(`memory of ${node}`)
@@ -131,8 +134,9 @@ function returnFaults(
   const faults = playMoves(now, policy, back.moves, parallel, dice(seed + 2))
   for (const {to, vmid} of back.moves) {
     const guest = now.guests.find((candidate) => candidate.vmid === vmid)!
-    if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to)
+    if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to) {
       faults.push(`${vmid} goes to ${to} instead of home`)
+    }
     faults.push(...staticFaults(guest, to, now, policy).map((fault) => `back: ${vmid}: ${fault}`))
   }
 
@@ -143,8 +147,9 @@ function returnFaults(
       .map(({vmid}) => vmid)
       .sort((a, b) => a - b)
       .join()
-  )
+  ) {
     faults.push('guests forgotten on the way back')
+  }
   return faults
 }
 

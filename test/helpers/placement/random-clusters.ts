@@ -153,8 +153,9 @@ function randomGuest(
     kind: 'disk',
     bytes: die.between(1, 64) * GIB,
   }))
-  if (type === 'qemu' && die.chance(0.1))
+  if (type === 'qemu' && die.chance(0.1)) {
     disks.push({key: 'ide2', storage: die.chance(0.2) ? 'local' : 'nas', kind: 'cdrom'})
+  }
   const devices: DeviceNeed[] = die.chance(0.08)
     ? [
         {

@@ -200,7 +200,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
     ...(die.chance(0.1) && {unused0: volume(7, die.pick(['nas', 'local'])).split(',')[0]!}),
   }
   const name = die.chance(0.4) ? `${die.pick(['web', 'db'])}-${vmid}` : `guest${vmid}`
-  if (type === 'lxc')
+  if (type === 'lxc') {
     return {
       vmid,
       type,
@@ -222,6 +222,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
         ...(die.chance(0.08) && {mp2: '/mnt/all,mp=/all,shared=1'}),
       },
     }
+  }
   return {
     vmid,
     type,
@@ -325,18 +326,20 @@ function randomHa(
     const [first, ...rest] = [...free]
     const together = rest.filter(({node}) => node === first!.node)
     const apart = rest.filter(({node}) => node !== first!.node)
-    if (together.length > 0 && die.chance(0.5))
+    if (together.length > 0 && die.chance(0.5)) {
       rules.set('together', {
         type: 'resource-affinity',
         affinity: 'positive',
         resources: [first!, together[0]!].map(sid).join(),
       })
-    if (apart.length > 0)
+    }
+    if (apart.length > 0) {
       rules.set('apart', {
         type: 'resource-affinity',
         affinity: 'negative',
         resources: [first!, apart[0]!].map(sid).join(),
       })
+    }
   }
 
   return {resources, groups, rules}

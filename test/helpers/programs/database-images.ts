@@ -62,8 +62,9 @@ export async function waitInContainer(docker: TestDocker, container: string, ...
       docker.run('docker', 'exec', container, ...command)
       return
     } catch {
-      if (docker.run('docker', 'inspect', '--format', '{{.State.Running}}', container).trim() !== 'true')
+      if (docker.run('docker', 'inspect', '--format', '{{.State.Running}}', container).trim() !== 'true') {
         throw new Error(docker.run('sh', '-c', 'docker logs "$0" 2>&1', container))
+      }
       await sleep(200)
     }
   }

@@ -89,8 +89,9 @@ export class TestDocker {
     this.#makeRoot()
     for (;;) {
       if (fs.existsSync(this.at('socket')) && (await answers(this.#port))) return
-      if (this.#daemon.exitCode !== null || this.#registry.exitCode !== null)
+      if (this.#daemon.exitCode !== null || this.#registry.exitCode !== null) {
         throw new Error(fs.readFileSync(this.at('log'), 'utf8').slice(-2000))
+      }
       await sleep(50)
     }
   }

@@ -135,8 +135,9 @@ export class LibvirtTestHost {
     }
 
     const device = '/machine/peripheral/virtio-disk0/virtio-backend'
-    for (const line of [command, 'flush'])
+    for (const line of [command, 'flush']) {
       this.virsh('qemu-monitor-command', name, '--hmp', `qemu-io -d ${device} "${line}"`)
+    }
   }
 
   read(name: string): string {

@@ -80,8 +80,9 @@ function overfullStorages(world: World): string[] {
         if (other && filesystem(other) === filesystem(storage) && (volume.node ?? '') === where) used += volume.used
       }
 
-      if (used > storage.totalBytes)
+      if (used > storage.totalBytes) {
         broken.push(`${storage.storage} on ${node} holds ${used - storage.totalBytes} bytes more than it has`)
+      }
     }
   }
 
@@ -106,14 +107,16 @@ function unexplainedLocks(world: World): string[] {
       const {lock} = config
       if (lock === undefined || lock === 'suspended') return false
       // As on a real server, an interrupted deletion stays in the snapshot list so that it can be retried.
-      if (lock === 'snapshot-delete' && Object.values(snapshots).some(({snapstate}) => snapstate === 'delete'))
+      if (lock === 'snapshot-delete' && Object.values(snapshots).some(({snapstate}) => snapstate === 'delete')) {
         return false
+      }
       // An interrupted rollback also keeps its lock, because only some volumes may have been rolled back.
       if (
         lock === 'rollback' &&
         tasks.some(({id, status, type}) => id === String(vmid) && /rollback$/.test(type) && status !== 'OK')
-      )
+      ) {
         return false
+      }
       return !died.some(({id, type}) => id === String(vmid) || id === '' || (/clone/.test(type) && lock !== 'backup'))
     })
     .map(({config, vmid}) => `guest ${vmid} stays locked (${config['lock']}), and nobody knows why`)

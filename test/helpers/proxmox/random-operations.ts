@@ -260,8 +260,9 @@ function send(
   const via = world.members().find(({power}) => power === 'on')?.node
   if (via === undefined) return
   const note = (error: unknown): void => {
-    if (!(error instanceof PveError) && !(error instanceof ProxyError))
+    if (!(error instanceof PveError) && !(error instanceof ProxyError)) {
       bugs.push(`${request.method} ${request.path} ${JSON.stringify(request.params)}: ${(error as Error).stack}`)
+    }
   }
 
   try {

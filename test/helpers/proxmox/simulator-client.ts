@@ -75,8 +75,9 @@ export function request(
 function encodeParams(params: SentParams): {encoded: string; contentType: string} {
   const contentType = 'application/x-www-form-urlencoded'
   if (typeof params === 'string') return {encoded: params, contentType}
-  if ('body' in params && typeof params.body === 'object')
+  if ('body' in params && typeof params.body === 'object') {
     return {encoded: JSON.stringify(params.body), contentType: 'application/json'}
+  }
   return {encoded: new URLSearchParams(params as Record<string, string>).toString(), contentType}
 }
 

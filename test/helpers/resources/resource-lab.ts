@@ -305,8 +305,9 @@ const SECRET_REFERENCES = {
 
 /** Completes an export of the lab, so that it can be applied to another cluster with `LAB_ENV` and a `PATH`. */
 export function addSecretReferences(folder: ResourceFolder): void {
-  for (const [name, lines] of Object.entries(SECRET_REFERENCES))
+  for (const [name, lines] of Object.entries(SECRET_REFERENCES)) {
     if (fs.existsSync(path.join(folder.path, name))) folder.write(name, `${folder.read(name)}${lines}\n`)
+  }
 }
 
 /** Lists, and the path of each of their rows if it has more settings. */
@@ -351,8 +352,9 @@ export async function rawResources(cluster: TestCluster): Promise<Record<string,
   for (const [list, pathOf] of Object.entries(lists)) {
     const rows: Record<string, string>[] = await send(cluster, `GET ${list}`)
     answers[list] = rows.map((row) => JSON.stringify(comparable(row))).sort()
-    for (const single of pathOf === undefined ? [] : rows.map(pathOf))
+    for (const single of pathOf === undefined ? [] : rows.map(pathOf)) {
       answers[single] = comparable(await send(cluster, `GET ${single}`))
+    }
   }
 
   for (const {poolid} of await send(cluster, 'GET /pools')) {

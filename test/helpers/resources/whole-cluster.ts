@@ -115,16 +115,18 @@ export async function rawCluster(cluster: TestCluster): Promise<Record<string, u
   }
 
   await firewall('/cluster', true)
-  for (const {group} of await list('/cluster/firewall/groups'))
+  for (const {group} of await list('/cluster/firewall/groups')) {
     await list(`/cluster/firewall/groups/${String(group)}`, true)
+  }
   await list('/cluster/sdn/zones')
   for (const {vnet} of await list('/cluster/sdn/vnets')) await list(`/cluster/sdn/vnets/${String(vnet)}/subnets`)
   for (const {node} of await get('/nodes')) {
     await list(`/nodes/${node}/network`)
     await firewall(`/nodes/${node}`, false)
     answers[`/nodes/${node}/time`] = (await get(`/nodes/${node}/time`)).timezone
-    for (const part of ['config', 'dns'])
+    for (const part of ['config', 'dns']) {
       answers[`/nodes/${node}/${part}`] = withoutGenerated(await get(`/nodes/${node}/${part}`))
+    }
   }
 
   for (const {node, type, vmid} of await send(cluster, 'GET /cluster/resources', {type: 'vm'})) {
@@ -138,8 +140,9 @@ export async function rawCluster(cluster: TestCluster): Promise<Record<string, u
 /** Describes each value in which two sets of answers differ, as `PATH key: expected != actual`. */
 export function differencesBetween(expected: unknown, actual: unknown, path = ''): string[] {
   if (isDeepStrictEqual(expected, actual)) return []
-  if (typeof expected !== 'object' || typeof actual !== 'object' || expected === null || actual === null)
+  if (typeof expected !== 'object' || typeof actual !== 'object' || expected === null || actual === null) {
     return [`${path.trim()}: ${JSON.stringify(expected)} != ${JSON.stringify(actual)}`]
+  }
   const keys = Object.keys({...expected, ...actual})
   return keys.flatMap((key) => differencesBetween((expected as Row)[key], (actual as Row)[key], `${path} ${key}`))
 }

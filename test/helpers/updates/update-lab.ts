@@ -66,9 +66,11 @@ export class UpdateLab {
           this.now += Math.ceil(milliseconds)
           await this.guests.settle()
           // Guests boot on the clock of the server.
-          if (milliseconds >= 1000 || this.speed === 'stepped')
+          if (milliseconds >= 1000 || this.speed === 'stepped') {
             await this.cluster.simulator.advance(milliseconds / 1000)
-          else await new Promise(setImmediate)
+          } else {
+            await new Promise(setImmediate)
+          }
         },
       },
     })

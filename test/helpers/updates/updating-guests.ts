@@ -47,8 +47,9 @@ test $# -lt 3 && exec "$@"
 DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script" "$zero" "$job" "$6"
 `,
       ssh: '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n',
-    }))
+    })) {
       fs.writeFileSync(path.join(this.folder, 'bin', name), text, {mode: 0o755})
+    }
     this.#server = http.createServer((request, response) => {
       response.statusCode = this.works(Number(request.url?.slice(1))) ? 200 : 503
       response.end()

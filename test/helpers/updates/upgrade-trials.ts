@@ -85,8 +85,9 @@ class UpgradeLab {
   pass(milliseconds: number): void {
     this.clock.advance(Math.ceil(milliseconds))
     const now = this.clock.now()
-    for (const {at, forMs, node} of this.failures.filter((outage) => outage.at <= now))
+    for (const {at, forMs, node} of this.failures.filter((outage) => outage.at <= now)) {
       this.off(this.nodes.get(node)!, at + forMs)
+    }
     this.failures = this.failures.filter((outage) => outage.at > now)
     for (const node of this.nodes.values()) {
       if (node.installsUntil !== undefined && node.installsUntil <= now) {
@@ -95,8 +96,9 @@ class UpgradeLab {
         node.updated = true
       }
 
-      if (node.restartsAt !== undefined && node.restartsAt <= now)
+      if (node.restartsAt !== undefined && node.restartsAt <= now) {
         this.off(node, node.restartsAt + (1 + 6 * this.random()) * MINUTE_MS)
+      }
       if (node.offUntil !== undefined && node.offUntil <= now) {
         delete node.offUntil
         node.boots++
@@ -159,8 +161,9 @@ class UpgradeLab {
             if (!node.updated) node.installsUntil ??= this.clock.now() + this.random() * 20 * MINUTE_MS
           }),
         )
-        while (started.isOk() && this.nodes.get(name)!.installsUntil !== undefined)
+        while (started.isOk() && this.nodes.get(name)!.installsUntil !== undefined) {
           mortal.act(() => this.pass(MINUTE_MS))
+        }
         return started
           .andThen(() => on(name))
           .andThen(({updated}) => (updated ? ok({warnings: []}) : err(failure('task-failed', 'interrupted'))))
@@ -186,8 +189,9 @@ class UpgradeLab {
             node.restartsAt !== undefined ||
             node.offUntil !== undefined ||
             !this.isQuorate()
-          )
+          ) {
             this.wrongs.push(`guests return to ${name} too early: ${JSON.stringify(node)}`)
+          }
           node.away = false
           return ok(undefined)
         }),
@@ -280,8 +284,9 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
       )._unsafeUnwrap()
       const failed = results.find((result) => !result.ok)
       if (failed === undefined) {
-        for (const [name, {away, oldKernel, restarts, updated}] of nodes)
+        for (const [name, {away, oldKernel, restarts, updated}] of nodes) {
           if (away || oldKernel || !updated || restarts > 1) wrongs.push(`${name} ends as ${lab.state()}`)
+        }
         return {end: lab.state(), kills, stops, wrongs, refused: false}
       }
 

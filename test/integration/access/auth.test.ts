@@ -182,8 +182,9 @@ describe('logging in', () => {
       const {tokenSecret} = cluster.simulator
       await byToken()
       expect((await byToken()).stderr).to.equal('')
-      if (place === 'the config file')
+      if (place === 'the config file') {
         folder.write('config.yaml', folder.read().replace('secretFile: secrets/lab', `secret: ${tokenSecret}`))
+      }
       const {exitCode, stderr} = await run(
         login('--fingerprint', pin(), '--user', 'root@pam', '--no-create-token', '--secret-stdin'),
         {

@@ -28,8 +28,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       const token = await lab.run('proxmox api post /access/users/automation@pve/token/ci')
       const role = await lab.run(`auth role "${commands.join('" "')}" --token '${TOKEN}'`)
       expect(role.exitCode, role.stdout).to.equal(0)
-      for (const line of role.json<{commands: string[]}>().commands)
+      for (const line of role.json<{commands: string[]}>().commands) {
         expect((await lab.run(line.replace(/^homelab /, ''))).exitCode, line).to.equal(0)
+      }
       return {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json().value}
     }
 
@@ -86,8 +87,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     })
 
     it('is not printed if the file or the machine class is missing', async () => {
-      for (const flags of ['-f', '-f none.yaml', '--class none'])
+      for (const flags of ['-f', '-f none.yaml', '--class none']) {
         expect((await lab.run(`auth role "vm create ${flags}"`)).exitCode, flags).not.to.equal(0)
+      }
     })
 
     it('covers every recorded use of vm create and lxc create', () => {

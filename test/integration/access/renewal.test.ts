@@ -87,16 +87,18 @@ describe('logging in again', () => {
     const before = folder.read()
     await renew()
     cluster.requests.length = 0
-    for (const flags of ['', '--yes', `--fingerprint ${old}`])
+    for (const flags of ['', '--yes', `--fingerprint ${old}`]) {
       expect((await run(`auth login ${cluster.simulator.url} ${flags}`)).exitCode).not.to.equal(0)
+    }
     expect(cluster.requests).to.deep.equal([])
     expect(folder.read()).to.equal(before)
   })
 
   it('a repeated login creates a token only for another role', async () => {
     const created = []
-    for (const role of ['', '--role PVEAuditor', '--role PVEAuditor', '--role PVEVMAdmin', ''])
+    for (const role of ['', '--role PVEAuditor', '--role PVEAuditor', '--role PVEVMAdmin', '']) {
       created.push((await login(`--name lab ${WITH_PASSWORD} ${role}`)).json().tokenCreated)
+    }
     expect(created).to.deep.equal([false, true, false, true, true])
   })
 

@@ -128,8 +128,9 @@ describe('autopilot add and autopilot edit', () => {
     fs.rmSync(at(FILE))
     // Without restic, which the PATH of this machine may have.
     folder.write('bin/.keep', '')
-    for (const name of fs.readdirSync('/usr/bin').filter((program) => program !== 'restic'))
+    for (const name of fs.readdirSync('/usr/bin').filter((program) => program !== 'restic')) {
       fs.symlinkSync(`/usr/bin/${name}`, at(`bin/${name}`))
+    }
     const options = {env: {PATH: at('bin')}}
     const {exitCode, stderr} = await autopilot('add folder photos --name pics', options)
     expect(stderr).to.contain('homelab autopilot add folder photos --name pics --root ~/backups')
@@ -211,8 +212,9 @@ describe('autopilot add and autopilot edit', () => {
 
   it('writes and sends nothing with --dry-run', async () => {
     onRequest = () => expect.fail('a dry run has sent an alert')
-    for (const words of ['folder photos', 'copy ./usb', `alert ntfy --server ${url}`])
+    for (const words of ['folder photos', 'copy ./usb', `alert ntfy --server ${url}`]) {
       expect((await succeeds(`add ${words} --dry-run --json`)).json()).to.include({dryRun: true, changed: false})
+    }
     expect(folder.read(FILE)).to.equal(original)
     expect(fs.readdirSync(at('usb'))).to.deep.equal([])
     expect(fs.existsSync(at('secrets'))).to.equal(false)

@@ -119,10 +119,11 @@ describe('an autopilot config file with guests: all', () => {
     await homelab('vm', 'delete', 'db', '--force', '--yes')
     expect((await status()).get('db')).to.include({backup: 'gone', state: 'ok'})
     await homelab('vm', 'create', 'shop', 'ubuntu-22.04', '--vmid', '100', '--node', 'pve1')
-    for (const round of [1, 2])
+    for (const round of [1, 2]) {
       expect(await backUp(), `round ${round}`)
         .to.include('shop ok')
         .and.not.to.include('db ok')
+    }
     expect(await backupsOf('db')).to.deep.equal([old])
     expect(await backupsOf('shop')).to.have.length(1)
     expect((await status()).get('shop')).to.include({backup: 'ok'})
@@ -139,7 +140,7 @@ describe('an autopilot config file with guests: all', () => {
     await homelab('vm', 'create', 'db', 'ubuntu-22.04', '--vmid', '150', '--node', 'pve1')
   }
 
-  for (const services of [[], [{name: 'db', type: 'vm', vmid: 100}]])
+  for (const services of [[], [{name: 'db', type: 'vm', vmid: 100}]]) {
     it(`remove forgets a deleted guest with ${services.length} entries, and keeps its namesake`, async () => {
       write({services})
       await rebuildDb()
@@ -151,6 +152,7 @@ describe('an autopilot config file with guests: all', () => {
       expect(await backupsOf('db')).to.deep.equal(await backupsOf('db-150'))
       expect((await homelab('proxmox', 'backup', 'list', '100')).result).to.have.length(1)
     })
+  }
 
   it('errors about a deleted guest name its namesake', async () => {
     await rebuildDb()

@@ -169,8 +169,9 @@ describe('autopilot', () => {
     write({state_dir: '/sys/homelab'})
     const {exitCode, result, stderr} = await run('backup', 'run')
     expect([exitCode, result.results?.[0].deleted]).to.deep.equal([0, []])
-    for (const text of [stderr, fs.readFileSync(`${home}/messages`, 'utf8')])
+    for (const text of [stderr, fs.readFileSync(`${home}/messages`, 'utf8')]) {
       expect(text).to.contain('cannot open /sys/homelab')
+    }
     expect((await run('backup', 'verify')).result.error.message).to.contain('cannot open')
     expect((await run('backup', 'list')).result.map(({id}: {id: string}) => id)).to.include(old)
     expect((await run('backup', 'restore', 'photos', '--to', `${home}/copy`)).exitCode).to.equal(0)
@@ -542,15 +543,17 @@ describe('autopilot', () => {
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
     const services = [{name: 'photos', type: 'generic', backup_paths: [photos], pre: waits}]
     fs.writeFileSync(photos, JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    for (const configFile of [file(), other])
+    for (const configFile of [file(), other]) {
       fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
+    }
     const running = cluster.run(['autopilot', 'backup', 'run', '--file', photos, '--json'], {configDir: home})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
     const {run: id} = (await running).json()
     fs.writeFileSync(`${home}/go`, '')
-    for (const flags of [[], ['--file', other]])
+    for (const flags of [[], ['--file', other]]) {
       expect((await run('resume', id, ...flags)).exitCode).to.equal(EXIT_CODES['not-found'])
+    }
     const {exitCode, result} = await run('resume', '--file', photos)
     expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
   })

@@ -264,7 +264,7 @@ describe('copies at other destinations', () => {
     expect(contents).to.deep.equal(['purr', 'today'])
   })
 
-  for (const isStateLost of [false, true])
+  for (const isStateLost of [false, true]) {
     it(`copies keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
       configure({retention: {keep_last: 1}, copies: [disk('usb')]})
       await backUp(0)
@@ -286,6 +286,7 @@ describe('copies at other destinations', () => {
         expect(fs.readFileSync(path.join(folder, at('photos/cat.jpg')), 'utf8')).to.equal('purr')
       }
     })
+  }
 
   it('a copy cannot share a storage with the backups or another copy, even before the first backup', async () => {
     const copies = [
@@ -371,8 +372,9 @@ describe('copies at other destinations', () => {
       ])
       expect((await run('backup', 'verify', 'dns', '--from', 'second')).exitCode).to.equal(0)
       const volumes = cluster.simulator.world.store.of('volumes')
-      for (const volume of [...volumes.values()])
+      for (const volume of [...volumes.values()]) {
         if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
+      }
     })
 
     it('copies do not hide the backups of a deleted guest at their former destination', async () => {
@@ -444,13 +446,15 @@ describe('copies at other destinations', () => {
       expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
     })
 
-    for (const isSeen of [true, false])
+    for (const isSeen of [true, false]) {
       it(`a finding names the held backup on the second server after a guest has shrunk${isSeen ? '' : ', even if the newer original is gone'}`, async () => {
         addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
         const [good] = on('pbs')
-        for (const volume of [...volumes().values()])
-          if (volume.vmid === good!.vmid && !volume.volid.includes(':backup/'))
+        for (const volume of [...volumes().values()]) {
+          if (volume.vmid === good!.vmid && !volume.volid.includes(':backup/')) {
             put({...volume, used: 1e6, data: 1e6} as VolumeRecord)
+          }
+        }
         await cluster.simulator.world.clock.advance(DAY_MS / 1000)
         await backUp(1)
         sync()
@@ -464,6 +468,7 @@ describe('copies at other destinations', () => {
           expect(stderr).to.contain(`--backup ${good!.volid.replace('pbs:', 'far:')}`)
         }
       })
+    }
 
     it('validate --online reports that backups on a backup server cannot be copied to a folder', async () => {
       configure({proxmox_backup_server: SERVER, copies: [disk('usb')]}, {name: 'db', type: 'vm'})

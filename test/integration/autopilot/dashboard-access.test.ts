@@ -186,8 +186,9 @@ describe('access to the dashboard', () => {
       exitCode: 0,
       stdout: '',
     })
-    for (const [name, exitCode] of Object.entries({tablet: 6, 'metrics-token': 6, '../x': 2}))
+    for (const [name, exitCode] of Object.entries({tablet: 6, 'metrics-token': 6, '../x': 2})) {
       expect((await tokenCommand('create', name, '--scope', 'act')).exitCode, name).to.equal(exitCode)
+    }
     expect((await tokenCommand('revoke', '../tokens/tablet')).exitCode).to.equal(5)
   })
 
@@ -248,8 +249,9 @@ describe('access to the dashboard', () => {
     ])
     expect(await status(`${plain}${push}/1`)).to.equal(200)
     expect((await request(`${plain}/runs?a=b`)).resume().headers.location).to.equal(`${origin}/runs?a=b`)
-    for (const headers of [bearer(secretIn('dashboard-token')), {'X-Forwarded-For': '192.0.2.1'}])
+    for (const headers of [bearer(secretIn('dashboard-token')), {'X-Forwarded-For': '192.0.2.1'}]) {
       expect(await status(`${plain}/metrics`, {headers})).to.equal(400)
+    }
     // The first request is the health probe of deploy and of the Docker image.
     for (const raw of [
       'GET /login HTTP/1.0\r\n\r\n',

@@ -21,9 +21,10 @@ describe('the SSH key of a deployed autopilot', () => {
     guests().update(vmid, {config: {...guests().get(vmid)!.config, ...config}})
   const mayEnter = (vmid: number) => lab.allows(NODE, nodeCommand('runInContainer', vmid, 'id'))
 
-  for (const scenario of SCENARIOS)
+  for (const scenario of SCENARIOS) {
     it(`the deployed key allows the operations of a configuration with ${scenario.title}, and no others`, () =>
       playScenario(lab, scenario))
+  }
 
   it('the deployed key is limited to the subnet of a container with DHCP, or to its static address', async () => {
     configure({deploy: {ssh_from: ['203.0.113.7']}, services: [UPDATED, NAS]})

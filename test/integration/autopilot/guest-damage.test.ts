@@ -61,8 +61,9 @@ describe('damage to guest backups', () => {
   })
 
   it('needs a full test or --no-safety-copy if the safety copy can only go to the backup server', async () => {
-    for (const storage of ['nas', 'local'])
+    for (const storage of ['nas', 'local']) {
       await cluster.run(['proxmox', 'storage', 'set', storage, '--content', 'images,rootdir'])
+    }
     const {error} = await run('restore proxy --in-place --yes', 8)
     expect(await run('restore proxy --in-place --yes --no-safety-copy')).not.to.have.property('safetyCopy')
     const [, test = ''] = /homelab (.*? --full)/.exec(error.hint) ?? []

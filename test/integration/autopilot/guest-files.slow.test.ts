@@ -76,8 +76,9 @@ describe('everyday tasks for one guest', () => {
 
     cluster.intercept = undefined
     await cluster.simulator.faults.add({kind: 'backup-damage', vmid: VMID, storage: 'pbs', damage: 'bit-flip'})
-    for (const wanted of ['/etc/app.conf', '/etc'])
+    for (const wanted of ['/etc/app.conf', '/etc']) {
       expect((await run(`proxmox backup files db ${wanted} --to .`, 10)).error.message).to.contain('is incomplete')
+    }
     expect(fs.readdirSync(work)).to.deep.equal([])
   })
 

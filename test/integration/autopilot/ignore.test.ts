@@ -77,8 +77,9 @@ describe('autopilot ignore', () => {
   })
 
   it('ignore --path accepts only the folder of the finding and its parents', async () => {
-    for (const folder of ['/srv/pho', '/srv/photos/2019', '/srv', '/'])
+    for (const folder of ['/srv/pho', '/srv/photos/2019', '/srv', '/']) {
       expect((await ignore('--path', folder)).exitCode, folder).to.equal(EXIT_CODES.usage)
+    }
     await ignore('--path', '/srv/photos/import/may/')
     expect(parse(config()).services[0].volatile).to.deep.equal(['/srv/photos/import/may'])
   })

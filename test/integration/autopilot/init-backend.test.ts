@@ -48,8 +48,9 @@ describe('the backend that autopilot init writes', () => {
     await init('--copy-to', 'rest:http://127.0.0.1:9/', '--skip-test')
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes', '--json'], {configDir: folder.path})
     const {files} = kit.json()
-    for (const file of ['secrets/backup-key', 'secrets/autopilot-copies'])
+    for (const file of ['secrets/backup-key', 'secrets/autopilot-copies']) {
       expect(files[0].text).to.contain(fs.readFileSync(at(file), 'utf8').trim())
+    }
     expect(JSON.stringify(files)).not.to.contain('RESTIC_PACK_SIZE')
   })
 

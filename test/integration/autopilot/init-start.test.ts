@@ -56,8 +56,9 @@ echo $! > ${at('pid')}`)
       const {exitCode, stderr} = await initWith(`${flags} --notify phone`)
       expect(stderr).to.contain(`it is inside ${at('photos')}`)
       expect(exitCode).to.equal(2)
-      for (const name of ['homelab-autopilot.yaml', 'secrets', 'backups'])
+      for (const name of ['homelab-autopilot.yaml', 'secrets', 'backups']) {
         expect(fs.existsSync(at(name))).to.equal(false)
+      }
     }
   })
 

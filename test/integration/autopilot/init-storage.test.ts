@@ -82,8 +82,9 @@ describe('autopilot init with a storage that only the config file has', () => {
     write(FILE, 'backup: {direct_storage: {path: /mnt/nfs, shared: true, node_paths: {pve2: /mnt/usb}}}')
     const {stderr} = await init([], '--yes')
     expect(storage('backups')).to.equal(undefined)
-    for (const [command] of stderr.matchAll(/proxmox storage add .*/g))
+    for (const [command] of stderr.matchAll(/proxmox storage add .*/g)) {
       expect((await homelab(splitCommand(command)!)).exitCode).to.equal(0)
+    }
     expect(storage('backups-2')?.config).to.include({path: '/mnt/usb', is_mountpoint: 'yes'})
     expect((await init([], '--yes')).stderr).not.to.contain('storage')
   })

@@ -130,8 +130,9 @@ describe('the storage prompt of autopilot init', () => {
   })
 
   it('does not count the guests that --except excludes', async () => {
-    for (const except of ['ci', '101', 'name~^c'])
+    for (const except of ['ci', '101', 'name~^c']) {
       expect(await firstChoice(cluster, [except])).to.match(/the backups fit$/)
+    }
   })
 
   it('does not count the guests that a Proxmox job backs up', async () => {

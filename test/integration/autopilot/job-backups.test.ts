@@ -213,8 +213,9 @@ describe('the backups of a Proxmox job in the catalog', () => {
       expect(results.map((result) => result.ok || result.error.message)).to.deep.equal([true, true])
     }
 
-    for (const target of copyTargets(autopilot.settings, [scratch]))
+    for (const target of copyTargets(autopilot.settings, [scratch])) {
       expect(knownBackups(autopilot, target).map(({run}) => run)).to.deep.equal([backups()[0]?.run])
+    }
   })
 
   it('copies nothing while the job is running', async () => {

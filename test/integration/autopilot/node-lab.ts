@@ -52,8 +52,9 @@ export class NodeLab {
     fs.mkdirSync(path.join(this.#folder, 'bin'))
     // ssh does not inherit these variables.
     const variables = `export FOLDER=${this.#folder} HA_REQUESTS=${cluster.env['HA_REQUESTS']}`
-    for (const [name, text] of Object.entries(PROGRAMS))
+    for (const [name, text] of Object.entries(PROGRAMS)) {
       fs.writeFileSync(path.join(this.#folder, 'bin', name), `#!/bin/sh\n${variables}\n${text}`, {mode: 0o755})
+    }
     for (const {ip, node} of this.#nodes) {
       fs.mkdirSync(path.join(this.#folder, ip, 'run'), {recursive: true})
       fs.writeFileSync(path.join(this.#folder, ip, 'name'), `${node}\n`)

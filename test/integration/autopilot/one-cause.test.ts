@@ -167,8 +167,9 @@ describe('one cause is one alert, with ten guests', function () {
         await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'}),
         await cluster.simulator.faults.add({kind: 'drop', path: '/**', times: 'always'}),
       ]
-      for (const days of [0.01, 2, 12])
+      for (const days of [0.01, 2, 12]) {
         await (isWatched ? watch(days * 24 * HOUR) : cluster.simulator.advance(days * 24 * HOUR))
+      }
       await schedulerRound()
       for (const {id} of faults) await cluster.simulator.faults.clear(id)
       await recover()

@@ -46,8 +46,9 @@ function outage(name: string, fault: Parameters<StateLab['simulator']['faults'][
 
 function deleteMostData({simulator}: StateLab): void {
   const volumes = simulator.world.store.of('volumes')
-  for (const [key, {content, used, vmid}] of volumes.entries())
+  for (const [key, {content, used, vmid}] of volumes.entries()) {
     if (vmid === VMIDS.shop && content !== 'backup') volumes.update(key, {used: Math.floor(used / 10)})
+  }
 }
 
 async function failRestore(lab: StateLab): Promise<void> {
@@ -175,8 +176,9 @@ function disagreements({audit, services, when}: Observation, withAutopilot: Obse
     if (answerOf(twin) !== answerOf(service)) others.push(`autopilot: ${explained(twin)}`)
     // The audit only warns about a new guest without a backup.
     const withWarning = service.backup === 'missing' ? 'pending' : 'ok'
-    if ((state === 'warning' ? withWarning : state) !== service.state)
+    if ((state === 'warning' ? withWarning : state) !== service.state) {
       others.push(`audit: ${state} [${codes.join(' ')}]`)
+    }
     return others.map((other) => `${service.name} ${when}: job: ${explained(service)} | ${other}`)
   })
 }

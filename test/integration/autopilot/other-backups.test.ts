@@ -117,8 +117,9 @@ async function play(cluster: TestCluster, home: ConfigFolder, scenario: Scenario
     await (step === 'night' ? passNight(cluster) : simulator.advance(60))
     if (step === 'night') continue
     if (step === 'damage') {
-      for (const name of STORAGES)
+      for (const name of STORAGES) {
         await simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: name, damage: 'truncated'})
+      }
       await simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
       continue
     }

@@ -65,8 +65,9 @@ describe('the autopilot without Linux or GNU tar', () => {
   }
 
   it('recover says where to run it instead, before it asks or writes anything', async () => {
-    for (const line of ['recover', 'recover --from photos --kit kit.yaml --dry-run', 'recover --storage nas'])
+    for (const line of ['recover', 'recover --from photos --kit kit.yaml --dry-run', 'recover --storage nas']) {
       await expectRefusal(line, {runtime: {platform: 'win32'}}, 'runs only on Linux', 'Proxmox VE node')
+    }
   })
 
   it('status on a Mac suggests deploy, because install is refused there', async () => {

@@ -116,8 +116,9 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const {receipt} = await lab.backUp(scratch)
       await replaceScratch()
       await forge('intruder', receipt.run)
-      for (const service of [scratch, pinned])
+      for (const service of [scratch, pinned]) {
         expect(await owners(service, {known: [receipt]})).to.deep.equal([SAME_VMID, 'own'])
+      }
       await forge('intruder', lab.newRun())
       expect(await owners(scratch, {known: [receipt]})).to.deep.equal([SAME_VMID, SAME_VMID, 'own'])
     })
@@ -165,8 +166,9 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it('refuses a guest that took over the VMID, unless the backup is forced', async () => {
       const {receipt} = await lab.backUp(pinned)
       await replaceScratch()
-      for (const refused of [await capture(pinned, [receipt]), await capture(pinned, [])])
+      for (const refused of [await capture(pinned, [receipt]), await capture(pinned, [])]) {
         expect(refused._unsafeUnwrapErr()).to.deep.include({kind: 'conflict', details: {reason: 'guest-replaced'}})
+      }
       const {components, value} = (await capture(pinned, [receipt], true))._unsafeUnwrap()
       expect(value).to.deep.equal({native: {hypervisor: 'proxmox'}})
       expect(components.map(({name}) => name)).to.deep.equal(['scsi0'])
@@ -262,8 +264,9 @@ describe('guest backups on a simulated Proxmox storage', () => {
 
       const destination = await lab.open(scratch)
       const beforeMigration = {...receipt, id: 'local:backup/vzdump-qemu-103-2020_01_01-00_00_00.vma.zst'}
-      for (const known of [[receipt, beforeMigration], []])
+      for (const known of [[receipt, beforeMigration], []]) {
         expect((await destination.list({known}))._unsafeUnwrapErr().message).to.contain('the node is offline')
+      }
       expect((await destination.delete([beforeMigration])).isErr()).to.equal(true)
       expect((await destination.delete([receipt])).isOk()).to.equal(true)
     })

@@ -26,8 +26,9 @@ describe('a recovery on a machine whose data survived', () => {
       {name: 'music', type: 'generic', backup_paths: [site.at('music')]},
     ]
     site.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: site.at('main')}, services}))
-    for (const line of ['backup run', 'recovery-kit --yes --to kit.yaml'])
+    for (const line of ['backup run', 'recovery-kit --yes --to kit.yaml']) {
       expect((await site.homelab('autopilot', ...line.split(' '))).exitCode).to.equal(0)
+    }
     fs.rmSync(site.at('homelab-autopilot.yaml'))
     site.write('photos/today', 'new')
   })
@@ -48,8 +49,9 @@ describe('a recovery on a machine whose data survived', () => {
       expect(kept[0]).to.include({service: 'photos'}).and.not.have.property('hint')
     }
 
-    for (const name of ['letters/tax', 'music/song', 'photos/today'])
+    for (const name of ['letters/tax', 'music/song', 'photos/today']) {
       expect(fs.existsSync(site.at(name))).to.equal(true)
+    }
     expect(fs.existsSync(site.at(photo(0)))).to.equal(false)
     expect((await run('backup', 'run')).exitCode).to.equal(0)
   })
@@ -58,7 +60,7 @@ describe('a recovery on a machine whose data survived', () => {
     deleted: (name: string) => fs.rmSync(site.at(name)),
     encrypted: (name: string) => site.write(name, 'encrypted'),
   }
-  for (const [kind, lose] of Object.entries(losses))
+  for (const [kind, lose] of Object.entries(losses)) {
     it(`leaves a folder with ${kind} files alone, holds the backup, and prints a command that repairs it`, async () => {
       for (let index = 0; index < 15; index++) lose(photo(index))
       const before = count('photos')
@@ -75,4 +77,5 @@ describe('a recovery on a machine whose data survived', () => {
       expect(fs.existsSync(site.at('photos/today'))).to.equal(kind === 'deleted')
       expect((await recover('--yes')).exitCode).to.equal(0)
     })
+  }
 })

@@ -26,9 +26,11 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
 
   function editBackups(vmid: number, edit: (volume: VolumeRecord) => Partial<VolumeRecord>): void {
     const volumes = cluster.simulator.world.store.of('volumes')
-    for (const volume of volumes.values())
-      if (volume.content === 'backup' && volume.vmid === vmid)
+    for (const volume of volumes.values()) {
+      if (volume.content === 'backup' && volume.vmid === vmid) {
         volumes.put(volumeKey(volume), {...volume, ...edit(volume)})
+      }
+    }
   }
 
   async function createAndBackUp(vmid: number, name: string, storage: string): Promise<void> {

@@ -275,8 +275,9 @@ describe('autopilot recover', () => {
     Object.defineProperty(process, 'stdin', {value: stdin, configurable: true})
     const typing = setInterval(() => stdin.listenerCount('keypress') > 0 && stdin.write('y\n'), 20)
     try {
-      for (const flags of ['--only db', '--yes'])
+      for (const flags of ['--only db', '--yes']) {
         expect((await run('new', `autopilot recover --kit kit.yaml ${flags}`)).stderr).not.to.contain('Has the old')
+      }
       const {stderr, stdout} = await run('new', 'autopilot recover --kit kit.yaml', EXIT_CODES['not-supported'])
       expect(stdout).to.contain('Services recovered: 3 of 3')
       expect(stderr).to.match(/Has the old autopilot[^]*systemd is not running/)

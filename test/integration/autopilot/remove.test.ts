@@ -77,8 +77,9 @@ describe('autopilot remove, rename and uninstall', () => {
     expect((await run('remove check router tcp --yes', 6)).stderr).to.contain('2: tcp 127.0.0.1 2')
     expect(folder.read(FILE)).to.equal(complete)
 
-    for (const entry of ['check router 2', 'check router', 'alert webhook', 'usb', `folder ${at('photos')}`])
+    for (const entry of ['check router 2', 'check router', 'alert webhook', 'usb', `folder ${at('photos')}`]) {
       await run(`remove ${entry} --yes`)
+    }
     expect(folder.read(FILE)).to.equal(original)
     expect(fs.readdirSync(at('secrets')).filter((name) => name.startsWith('autopilot-'))).to.deep.equal([
       'autopilot-usb-repository_password',

@@ -159,8 +159,9 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
         const whole = await home.run('restore', 'data', '--to', home.at('copy'), '--json')
         const asks = whole.exitCode === 2 && whole.stderr.includes('choose the backup')
         if (!asks && !days.some(([event]) => event === 'damage')) expect(whole.exitCode, whole.stdout).to.equal(0)
-        if (whole.exitCode === 0)
+        if (whole.exitCode === 0) {
           expect(filesIn(path.join(home.at('copy'), home.source))).to.deep.equal(home.filesOf(whole.json().backup))
+        }
 
         for (const name of deleted) fs.rmSync(path.join(home.source, name), {force: true})
         const before = filesIn(home.source)

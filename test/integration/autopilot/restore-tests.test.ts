@@ -18,8 +18,9 @@ const BROKEN: Readonly<
     verdict: 'skipped',
     prepare(lab) {
       const {store} = lab.cluster.simulator.world
-      for (const [key, {content}] of store.of('volumes').entries())
+      for (const [key, {content}] of store.of('volumes').entries()) {
         if (content === 'backup') store.of('volumes').delete(key)
+      }
     },
   },
   'it cannot be isolated': {
@@ -47,8 +48,9 @@ function configureInBackups(lab: UpdateLab, options: object): void {
   const volumes = lab.cluster.simulator.world.store.of('volumes')
   for (const [key, volume] of volumes.entries()) {
     const inside = volume.inside as {config?: object} | undefined
-    if (inside?.config)
+    if (inside?.config) {
       volumes.put(key, {...volume, inside: {...inside, config: {...inside.config, ...options}}} as never)
+    }
   }
 }
 

@@ -57,8 +57,9 @@ describe('restores of guests that need root', () => {
 
   it('a plan shows the settings from the backup that reach the node', async () => {
     const plan = await run(`backup restore ${await backUp(WINDOWS)} --in-place --stop --dry-run -o table`)
-    for (const line of ['as root over SSH', 'args: -cpu', 'hookscript: local:', 'hostpci0: 0000:c5'])
+    for (const line of ['as root over SSH', 'args: -cpu', 'hookscript: local:', 'hostpci0: 0000:c5']) {
       expect(plan).to.contain(line)
+    }
   })
 
   it('without SSH, a restore is refused while the guest runs, and its command works on the node', async () => {

@@ -260,8 +260,9 @@ describe('autopilot serve', () => {
     const elsewhere =
       'cannot listen on 192.0.2.1:8417: this machine does not have this address on any network interface'
     expect(await refused('192.0.2.1:8417')).to.deep.equal([2, 'usage', elsewhere])
-    for (const invalid of ['8417', '127.0.0.1:65536'])
+    for (const invalid of ['8417', '127.0.0.1:65536']) {
       expect((await refused(invalid))[2]).to.equal(`--listen: invalid value "${invalid}"`)
+    }
   })
 })
 

@@ -436,8 +436,9 @@ describe('backup audit', () => {
     const problems: string[] = []
     cluster.intercept = (request, query) => {
       const params = Object.fromEntries(new URLSearchParams(query))
-      if (!/\/notifications\/|\/interfaces$/.test(request.path))
+      if (!/\/notifications\/|\/interfaces$/.test(request.path)) {
         problems.push(...requestProblems('7.4', {...request, params}))
+      }
       return undefined
     }
     expect(await audit()).to.deep.include({exitCode: 0, findings: [], skipped: []})

@@ -32,9 +32,11 @@ for (const pveVersion of RELEASES) {
     /** Makes every backup look as if it were so much older. */
     const age = (seconds: number, storage?: string) => {
       const volumes = cluster.simulator.world.store.of('volumes')
-      for (const [key, volume] of [...volumes.entries()])
-        if (volume.content === 'backup' && (storage === undefined || volume.volid.startsWith(`${storage}:`)))
+      for (const [key, volume] of [...volumes.entries()]) {
+        if (volume.content === 'backup' && (storage === undefined || volume.volid.startsWith(`${storage}:`))) {
           volumes.put(key, {...volume, ctime: (volume.ctime ?? 0) - seconds})
+        }
+      }
     }
 
     it('the audit lists the jobs and the last backup of each guest', async () => {

@@ -45,8 +45,9 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
   for (const kind of ['boot-hang', 'init-missing', 'kernel-panic', 'emergency-mode'] as const) {
     it(`no guest boots with the fault ${kind}`, async () => {
       await plant({100: kind, 101: kind, 200: kind})
-      for (const {reason, result} of await test('router docker pihole'))
+      for (const {reason, result} of await test('router docker pihole')) {
         expect(result, reason).to.be.oneOf(['failed', 'unconfirmed'])
+      }
     })
   }
 

@@ -102,8 +102,9 @@ describe('backup test', function () {
 
     it('the backup of a deleted guest is tested by its name or VMID, and does not count for a successor', async () => {
       await lab.given('lxc delete dns --force --yes')
-      for (const name of ['200@latest', '200', 'dns'])
+      for (const name of ['200@latest', '200', 'dns']) {
         expect((await test(name)).first, name).to.include({name: 'dns', result: 'booted'})
+      }
       await lab.cluster.simulator.advance(5)
       await lab.given('lxc create other debian-12 --vmid 200 --storage local-lvm')
       expect((await test('other')).first.result).to.equal('skipped')
@@ -165,8 +166,9 @@ describe('backup test', function () {
       const {guests} = lab.state()
       const stranger = {...guests.find(({vmid}) => vmid === 100)!, vmid: 900_000, config: {memory: 128}, run: undefined}
       lab.cluster.intercept = ({method, path: requested}) => {
-        if (method === 'POST' && requested.endsWith('/qemu'))
+        if (method === 'POST' && requested.endsWith('/qemu')) {
           lab.cluster.simulator.world.store.of('guests').put(900_000, stranger as never)
+        }
         return undefined
       }
       expect((await test('db')).first.result).to.equal('booted')

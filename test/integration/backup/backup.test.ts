@@ -295,8 +295,9 @@ for (const pveVersion of RELEASES) {
       for (const [from, to] of [
         ['git', 'git-old'],
         ['scratch', 'git'],
-      ])
+      ]) {
         expect((await cluster.run(['proxmox', 'vm', 'rename', from!, to!])).exitCode).to.equal(0)
+      }
       const restore = (...flags: string[]) => backup('restore', volume, '--in-place', '--stop', '--dry-run', ...flags)
       expect((await restore()).result.error?.code).to.equal('already-exists')
       expect((await restore('--allow-duplicate')).exitCode).to.equal(0)

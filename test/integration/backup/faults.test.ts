@@ -229,8 +229,9 @@ const TROUBLES: readonly Trouble[] = [
       scene.intercept(
         isContent,
         () => {
-          for (const volume of scene.backups())
+          for (const volume of scene.backups()) {
             scene.world.store.of('volumes').delete(`${volume.node ?? ''}/${volume.volid}`)
+          }
           return undefined
         },
         9,

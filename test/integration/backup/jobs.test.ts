@@ -308,8 +308,9 @@ for (const pveVersion of RELEASES) {
         expect(volumes().map(({notes}) => notes)).to.have.members(['of git', 'of proxy'])
         const older = new Set(volumes().map(({volid}) => volid))
         // Backups are named by the second.
-        for (const second = cluster.simulator.world.clock.now(); cluster.simulator.world.clock.now() === second;)
+        for (const second = cluster.simulator.world.clock.now(); cluster.simulator.world.clock.now() === second;) {
           await new Promise((resolve) => setTimeout(resolve, 20))
+        }
         await job('run', 'nightly')
         expect(volumes()).to.have.length(2)
         expect(volumes().some(({volid}) => older.has(volid))).to.equal(false)
@@ -383,10 +384,11 @@ for (const pveVersion of RELEASES) {
         const [advice = ''] = String(refused.result.error.hint).split(';')
         const schedules = [...advice.matchAll(/"([^"]+)"/g)].map(([, schedule = '']) => schedule)
         expect(schedules).to.have.length.above(4)
-        for (const schedule of schedules)
+        for (const schedule of schedules) {
           await job('next', '--schedule', schedule, '--count', '1').then(({exitCode}) =>
             expect(exitCode, schedule).to.equal(0),
           )
+        }
       })
     })
 

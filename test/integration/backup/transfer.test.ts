@@ -136,7 +136,8 @@ describe('backup download and upload', () => {
     const login = '--username root@pam --password-stdin --trusted-certificate'
     await run(0, `storage add pbs pbs --server 192.0.2.8 --datastore main ${login}`)
     const {volume} = await run(0, 'backup run dns --storage pbs')
-    for (const line of [`backup download ${volume}`, `backup upload ${name} --storage pbs`])
+    for (const line of [`backup download ${volume}`, `backup upload ${name} --storage pbs`]) {
       expect((await run(8, line)).error.hint).to.contain('storage add pbs')
+    }
   })
 })

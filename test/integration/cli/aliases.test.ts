@@ -317,13 +317,14 @@ describe('commands from other tools', () => {
     expect(stderr).to.include('hint: did you mean: homelab proxmox vm reboot NAME')
   })
 
-  for (const typed of WORKS)
+  for (const typed of WORKS) {
     it(`${typed} works`, async () => {
       const {exitCode, stderr} = await runCommand([...typed.split(' '), '--yes'])
       // Without a cluster it gets no further.
       expect(stderr).to.match(/^error: (no cluster is configured|a console needs a terminal|cannot read "debian)/m)
       expect(exitCode).to.be.oneOf([2, 5, 78])
     })
+  }
 
   for (const typed of [
     'proxmox vm wipe db',
@@ -339,12 +340,13 @@ describe('commands from other tools', () => {
     })
   }
 
-  for (const typed of ['vlan list', 'docker list', 'wiki create', 'snapshot download db'])
+  for (const typed of ['vlan list', 'docker list', 'wiki create', 'snapshot download db']) {
     it(`suggests nothing that means something else for ${typed}`, async () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
       expect(stderr).to.match(/^hint: To list the commands: homelab (proxmox snapshot )?--help$/m)
     })
+  }
 })
 
 /** Words that turn the meaning around, in both directions. */
@@ -384,9 +386,11 @@ describe('suggested flags', () => {
       const names = Object.entries(flags).flatMap(([name, flag]) =>
         flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],
       )
-      for (const flag of names)
-        for (const typed of oppositesOf(flag))
+      for (const flag of names) {
+        for (const typed of oppositesOf(flag)) {
           if (!names.includes(typed)) expect(meantFlag(typed, names), `${id} --${typed}`).not.to.equal(flag)
+        }
+      }
     }
   })
 
@@ -409,10 +413,11 @@ describe('suggested flags', () => {
     'vm set db --ram 8G': 'did you mean --memory? see',
     'proxmox backup list --today': 'did you mean --newer-than 1d? see',
     'top memory': 'leave it out: homelab top; see',
-  }))
+  })) {
     it(`${typed}: ${hint}`, async () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
       expect(stderr).to.include(`hint: ${hint}`)
     })
+  }
 })

@@ -78,10 +78,11 @@ describe('--all-contexts', () => {
     it(`reports the other servers in ${line} if one hangs`, async () => {
       const report = await runWithHang(`${line} -A --json`)
       const [first, second, third] = report.json().results
-      for (const result of [first, second])
+      for (const result of [first, second]) {
         expect(result)
           .to.include({ok: exitCode === 9})
           .and.have.property('findings')
+      }
       expect(third).to.nested.include({target: 'parents', ok: false, 'error.code': 'unreachable'})
       expect(report.exitCode).to.equal(exitCode)
     })

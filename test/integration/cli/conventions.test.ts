@@ -64,8 +64,9 @@ describe('the conventions of all commands', () => {
 
   it('flags have one name for one thing', async () => {
     for (const {flags, id} of await allCommands()) {
-      for (const [old, exceptions] of Object.entries(OLD_FLAGS))
+      for (const [old, exceptions] of Object.entries(OLD_FLAGS)) {
         if (!exceptions.test(id)) expect(flags, id).not.to.have.property(old)
+      }
       if (/^proxmox:\w+:list$/.test(id) && 'selector' in flags) expect(flags, id).to.have.property('node')
     }
   })
@@ -115,8 +116,9 @@ describe('the conventions of all commands', () => {
   })
 
   it('old spellings of flags still work', async () => {
-    for (const flag of ['--unset', '--delete'])
+    for (const flag of ['--unset', '--delete']) {
       expect((await run(`vm config set db ${flag} cores --dry-run`)).stdout).to.contain('cores')
+    }
     await run('storage set nas --nodes pve1,pve2,pve3')
     for (const [line, current, old] of [
       ['vm clone git copy --storage nas FLAG pve1', '--node', '--target'],

@@ -61,10 +61,11 @@ async function columnLines(): Promise<string> {
     const {columns} = new List([], config)
     if (columns === undefined) continue
     lines.push(command.id.replaceAll(':', ' '))
-    for (const {format, key, terminal: _terminal, ...facts} of columns)
+    for (const {format, key, terminal: _terminal, ...facts} of columns) {
       lines.push(
         `  ${[key, ...Object.entries(facts).map((fact) => fact.join('='))].join(' ')}${format === undefined ? '' : ' formatted'}`,
       )
+    }
   }
 
   return `${lines.join('\n')}\n`
@@ -127,7 +128,7 @@ describe('every command', () => {
 
   it('every entry command has an example with the right number of arguments', async () => {
     const commands = (await allCommands()).filter(({flags, id}) => 'dry-run' in flags && /:(create|add|set)$/.test(id))
-    for (const {args, examples = [], id, strict} of commands)
+    for (const {args, examples = [], id, strict} of commands) {
       for (const example of examples) {
         const text = typeof example === 'string' ? example : example.command
         const [, words = ''] = /command\.id %>(.*)$/m.exec(text) ?? []
@@ -137,9 +138,11 @@ describe('every command', () => {
           .split(/ +/)
           .filter(Boolean).length
         const required = Object.values(args).filter((arg) => arg.required === true).length
-        if (words !== '' && strict !== false)
+        if (words !== '' && strict !== false) {
           expect(given, `${id}: ${text}`).to.be.within(required, Object.keys(args).length)
+        }
       }
+    }
   })
 
   it('the help names the value of every flag', async () => {

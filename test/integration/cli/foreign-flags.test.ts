@@ -59,13 +59,14 @@ describe('flags of gh and kubectl', () => {
     expect((await run('vm show db -o wide')).exitCode).to.equal(0)
   })
 
-  for (const line of ['--json name,status', '--json=name,status'])
+  for (const line of ['--json name,status', '--json=name,status']) {
     it(`${line} selects fields of a list and of an object`, async () => {
       const db = {name: 'db', status: 'running'}
       expect(await jsonOf(`vm list ${line} -l name=db`)).to.deep.equal([db])
       expect(await jsonOf(`vm show db ${line}`)).to.deep.equal(db)
       expect(await jsonOf(`vm show ${line} db`)).to.deep.equal(db)
     })
+  }
 
   it('--json selects a single field if the command has all its arguments', async () => {
     expect(await jsonOf('vm list -l name=db --json vmid')).to.deep.equal([{vmid: 100}])
@@ -94,16 +95,18 @@ describe('flags of gh and kubectl', () => {
   })
 
   it('--json with fields stops a command that makes changes, and suggests a working --jq', async () => {
-    for (const line of ['--json vmid,node', '--json=vmid,node'])
+    for (const line of ['--json vmid,node', '--json=vmid,node']) {
       expect((await jsonOf(`vm rename scratch playpen ${line}`)).error.hint).to.equal(
         "to select fields, use --jq '{vmid,node}'",
       )
+    }
     expect(await jsonOf('vm rename scratch playpen --jq {vmid,node}')).to.deep.equal({vmid: 103, node: 'pve2'})
   })
 
   it('a value or a guest command that looks like a boolean flag is passed on', async () => {
-    for (const line of ['vm set db --description --yes=no', 'vm exec db -- ls --quiet=1'])
+    for (const line of ['vm set db --description --yes=no', 'vm exec db -- ls --quiet=1']) {
       expect((await runCommand(line.split(' '))).stderr, line).to.include('no cluster is configured')
+    }
   })
 
   it('api PATH sends a GET request', async () => {
@@ -114,8 +117,9 @@ describe('flags of gh and kubectl', () => {
       'proxmox api /version',
       'api --json /version',
       'api GET version',
-    ])
+    ]) {
       expect(await jsonOf(line), line).to.deep.equal(version)
+    }
   })
 
   it('api -X chooses the method', () => {
@@ -125,8 +129,9 @@ describe('flags of gh and kubectl', () => {
       '-XPOST /pools',
       '/pools --method=post',
       '--method POST /pools',
-    ])
+    ]) {
       expect(fullWords(`api ${line} -d poolid=a`.split(' ')).join(' ')).to.equal('proxmox api post /pools -d poolid=a')
+    }
   })
 
   it('version prints the same as --version', async () => {
@@ -141,12 +146,13 @@ describe('flags of gh and kubectl', () => {
     expect(stdout).to.match(/^Token +automation@pve!homelab$/m)
   })
 
-  for (const [line, hint] of Object.entries(HINTS))
+  for (const [line, hint] of Object.entries(HINTS)) {
     it(`${line} gets the hint: ${hint}`, async () => {
       const {exitCode, stderr} = await runCommand(line.split(' '))
       expect(exitCode).to.equal(2)
       expect(stderr).to.include(`hint: ${hint}`)
     })
+  }
 })
 
 describe('hints of the built program', () => {

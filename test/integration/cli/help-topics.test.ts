@@ -96,8 +96,9 @@ describe('help topics', () => {
     const lines = (await runCommand(['--help'], {terminalWidth: 200})).stdout.trimEnd().split('\n')
     const firstScreen = lines.slice(0, 24).join('\n')
     const everyday = ['vm create', 'lxc create', 'backup run', 'cluster status', 'snapshot create', 'task wait']
-    for (const command of [...everyday, 'backup audit', 'backup test'])
+    for (const command of [...everyday, 'backup audit', 'backup test']) {
       expect(firstScreen).to.include(`homelab ${command}`)
+    }
     expect(lines.filter((line) => line.length > 80)).to.deep.equal([])
     expect(lines).to.have.length.at.most(50)
   })

@@ -44,9 +44,11 @@ describe('the help of a command', () => {
   it('the help lists every flag of the command', async () => {
     for (const {flags, id} of (await allCommands()).filter(({id}) => /^proxmox:(vm|job|snapshot):/.test(id))) {
       const {stdout} = await runCommand([...id.split(':'), '--help'])
-      for (const [name, flag] of Object.entries(flags))
-        if (flag.helpGroup !== 'Global' && flag.hidden !== true)
+      for (const [name, flag] of Object.entries(flags)) {
+        if (flag.helpGroup !== 'Global' && flag.hidden !== true) {
           expect(stdout, id).to.match(new RegExp(`--(\\[no-\\])?${name}\\b`))
+        }
+      }
     }
   })
 

@@ -29,8 +29,9 @@ describe('flags in hints', () => {
         ...(flag.aliases ?? []),
         ...(flag.type === 'boolean' && flag.allowNo ? [`no-${flag.name}`] : []),
       ])
-      for (const name of [id, ...aliases])
+      for (const name of [id, ...aliases]) {
         flagsOf.set(name.replaceAll(':', ' '), new Set(['--help', ...names.map((flag) => `--${flag}`)]))
+      }
     }
   })
 

@@ -57,8 +57,9 @@ describe('the JSON fields in the help', () => {
   it('every list, show and create command names its fields, also under an alias', async () => {
     const ids = (await allCommands()).map(({id}) => id).filter((id) => /:(create|list|show)$/.test(id))
     expect(ids.length).to.be.greaterThan(100)
-    for (const id of [...ids, 'proxmox:snapshot:ls'])
+    for (const id of [...ids, 'proxmox:snapshot:ls']) {
       expect(await fieldsInHelp(id.split(':')), id).not.to.deep.equal([])
+    }
   })
 
   for (const [command, args] of SAMPLES) {

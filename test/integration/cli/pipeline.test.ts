@@ -81,8 +81,9 @@ describe('a pipeline', () => {
     expect((await run('vm', 'show', 'old-vm')).result.config.description).to.equal('Of the nightly build')
     expect((await run('vm', 'show', 'old-empty')).result.config).not.to.have.property('description')
     await run('vm', 'config', 'set', 'old-vm', 'description=Other notes')
-    for (const vmid of vmids.slice(0, 3))
+    for (const vmid of vmids.slice(0, 3)) {
       change(vmid, {description: notes(vmid).replace(/created \d{4}/, 'created 2001')})
+    }
     // A copy that somebody else made has the notes of its source.
     change(100, {tags: 'ci', description: notes(vmids[0]!)})
 

@@ -102,8 +102,9 @@ describe('a script', () => {
   it('does not take a guest of an offline node for absent', async () => {
     const nameless = {id: 'qemu/900', type: 'qemu', vmid: 900, node: 'pve9', status: 'unknown'}
     cluster.intercept = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
-    for (const line of ['vm delete gone', 'snapshot delete gone clean', 'backup delete gone@latest'])
+    for (const line of ['vm delete gone', 'snapshot delete gone clean', 'backup delete gone@latest']) {
       expect((await run(`${line} --if-exists --yes`)).exitCode, line).to.equal(5)
+    }
   })
 
   it('waits for a running backup with delete --force, but not for a stale lock', async () => {

@@ -100,15 +100,17 @@ describe('several targets', () => {
         'backup run git dns --storage nas',
         'job create db --id nightly --schedule 02:00 --storage nas',
         'job create db --id weekly --schedule sat --storage nas',
-      ])
+      ]) {
         if (id.includes(`:${line.split(' ')[0]}:`)) await run('proxmox', ...line.split(' '))
+      }
       const words = WORDS[id] ?? WORDS[id.split(':').slice(2).join(':')] ?? []
       const chosen = 'selector' in flags && !id.endsWith(':rename') ? ['-l', 'name=git', '-l', 'name=dns'] : []
       for (const more of [['--dry-run'], 'yes' in flags ? ['--yes'] : []]) {
         const argv = [...id.split(':'), ...chosen, ...words, ...more]
         const document = (await run(...argv)).json<Document>()
-        if (!isResults(document, more.includes('--dry-run')))
+        if (!isResults(document, more.includes('--dry-run'))) {
           others.push(`${argv.join(' ')}: ${JSON.stringify(document)}`)
+        }
       }
     }
 

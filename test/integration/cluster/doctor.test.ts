@@ -138,7 +138,7 @@ describe('doctor', () => {
         ['not-checked', 'not-checked'],
       ],
     }
-    for (const [title, [arrange, expected]] of Object.entries(CASES))
+    for (const [title, [arrange, expected]] of Object.entries(CASES)) {
       it(`doctor does not call a disk orphaned if ${title}`, async () => {
         const data = ['vmid=9999', 'filename=vm-9999-disk-0', 'size=1G'].flatMap((pair) => ['-d', pair])
         await run(['proxmox', 'api', 'post', '/nodes/pve1/storage/local-lvm/content', ...data])
@@ -146,6 +146,7 @@ describe('doctor', () => {
         await arrange()
         expect(await codes()).to.deep.equal(expected)
       })
+    }
 
     it("a disk in another guest's snapshot is neither reported nor deleted", async () => {
       await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
@@ -169,8 +170,9 @@ describe('doctor', () => {
       ['/nodes/pve2/certificates/custom', `certificates=${cert}`, `key=${key}`],
       ['/nodes/pve3/services/pvescheduler/stop'],
     ]
-    for (const [path = '', ...data] of seeds)
+    for (const [path = '', ...data] of seeds) {
       await run(['proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair])])
+    }
     await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
     await run(['proxmox', 'storage', 'set', 'nas', '--nodes', 'pve1,pve2,pve3'])
     await run(['proxmox', 'user', 'set', 'root@pam', '--email', 'admin@homelab.test'], ROOT)

@@ -131,8 +131,9 @@ for (const [noun, source] of [
       expect(
         result.results.map(({parameters}: {parameters: {memory: number}}) => Number(parameters.memory)),
       ).to.deep.equal([1024, 1024])
-      for (const flags of [['nine'], ['--vmid', '900'], ['--no-wait']])
+      for (const flags of [['nine'], ['--vmid', '900'], ['--no-wait']]) {
         expect((await create(documents, ...flags)).exitCode, flags.join(' ')).to.equal(2)
+      }
     })
   })
 }

@@ -79,8 +79,9 @@ describe('--if-not-exists', () => {
       const create = `${topic} create k3s ${source} --storage nas`
       expect((await run(`${create} --ip 192.0.2.11/24 --count 2`)).exitCode).to.equal(0)
       expect(JSON.stringify(await ensure(`${create} --ip 192.0.2.11/24 --count 3`))).not.to.contain('differences')
-      for (const number of [1, 2, 3])
+      for (const number of [1, 2, 3]) {
         expect((await run(`${topic} show k3s-${number}`)).json().config[key]).to.contain(`ip=192.0.2.1${number}/24`)
+      }
       const overlapping = await run(`${topic} create other ${source} --storage nas --ip 192.0.2.10/24 --count 2`)
       expect(overlapping.json().error.message).to.match(/k3s-1 .* already has the address 192.0.2.11/)
     })
@@ -119,8 +120,9 @@ describe('--if-not-exists', () => {
     expect((await run('vm nic add base bridge=vmbr0 --slot net1')).exitCode).not.to.equal(0)
     expect((await run('vm template base --yes')).exitCode).to.equal(0)
     expect(await ensure('vm create base --empty')).to.include({changed: false, vmid})
-    for (const other of ['base', '--empty --start'])
+    for (const other of ['base', '--empty --start']) {
       expect((await run(`vm create base ${other} --if-not-exists`)).exitCode).not.to.equal(0)
+    }
   })
 
   it('accepts a clone that has become a template, but not its source', async () => {
@@ -138,8 +140,9 @@ describe('--if-not-exists', () => {
       [`${rule} --port 81`, true],
       [rule, true],
       [`${rule} --port 81`, false],
-    ] as const)
+    ] as const) {
       expect((await run(`${line} --if-not-exists`)).json(), line).to.include({changed})
+    }
   })
 
   it('a duplicate firewall rule causes a warning in every scope', async () => {
@@ -156,8 +159,9 @@ describe('--if-not-exists', () => {
   it('a duplicate backup job without an ID causes a warning', async () => {
     const create = (words: string) => run(`job create ${words} --storage nas`)
     await create('db dns --schedule 02:00 --id nightly')
-    for (const other of ['db --schedule 02:00', 'db dns --schedule 03:00'])
+    for (const other of ['db --schedule 02:00', 'db dns --schedule 03:00']) {
       expect((await create(`${other} --dry-run`)).json().warnings, other).to.deep.equal([])
+    }
     expect((await create('dns db --schedule 02:00')).stderr).to.include('warning: backup job nightly already has')
   })
 

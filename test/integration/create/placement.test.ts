@@ -43,8 +43,9 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         'pve3',
       ])
       expect(rejected).to.deep.equal([{node: 'pve3', reason: 'storage nas not available'}])
-      for (const {parts, score} of ranked as Ranked[])
+      for (const {parts, score} of ranked as Ranked[]) {
         expect(parts.reduce((sum, {points}) => sum + points, 0)).to.be.closeTo(score, 0.01)
+      }
       const scores = (ranked as Ranked[]).map(({score}) => score)
       expect(scores).to.deep.equal([...scores].sort((a, b) => b - a))
       expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])

@@ -157,8 +157,9 @@ describe('retrying a creation with --if-not-exists', () => {
 
   it('refuses to finish a guest from another source, and does not pass the mark on to a clone', async () => {
     await leaveUnfinished('vm create -f cores.yaml')
-    for (const source of ['debian-12', '--empty'])
+    for (const source of ['debian-12', '--empty']) {
       expect((await run(`vm create web ${source} --if-not-exists`)).exitCode, source).to.equal(6)
+    }
     await run('vm clone web copy')
     expect((await run('vm clone web copy --if-not-exists')).json()).to.include({changed: false})
   })

@@ -126,8 +126,9 @@ describe('creating guests from a template on local storage', () => {
   })
 
   it('does not migrate single VMs, linked clones or finished VMs', async () => {
-    for (const rest of ['k3s base --count 2 --linked', 'k3s-3 base', 'k3s-3 base --node pve2 --if-not-exists'])
+    for (const rest of ['k3s base --count 2 --linked', 'k3s-3 base', 'k3s-3 base --node pve2 --if-not-exists']) {
       await succeed(`vm create ${rest}`)
+    }
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
   })
 

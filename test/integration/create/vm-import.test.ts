@@ -196,8 +196,9 @@ describe('vm import', () => {
     const outputs = [await run('export --to cluster'), await run('history --json')]
     expect((await run('diff -f cluster')).exitCode).to.equal(0)
     await run('storage remove esx --yes')
-    for (const flags of ['--dry-run --json', '--print-native', '--debug --json'])
+    for (const flags of ['--dry-run --json', '--print-native', '--debug --json']) {
       outputs.push(await run(`${ADD} ${flags}`, PASSWORD))
+    }
     const files = fs.readdirSync(folder, {recursive: true, withFileTypes: true}).filter((entry) => entry.isFile())
     const stored = files.map((entry) => fs.readFileSync(path.join(entry.parentPath, entry.name), 'utf8'))
     expect(outputs.map(({exitCode}) => exitCode)).to.deep.equal([0, 0, 0, 0, 0])

@@ -220,8 +220,9 @@ describe('disks', () => {
     ] as const) {
       let changes = 0
       cluster.intercept = ({method}) => {
-        if (method !== 'GET')
+        if (method !== 'GET') {
           guests.update(vmid, {config: {...config(vmid), description: `${argv.join(' ')} ${++changes}`}})
+        }
         return undefined
       }
       const before = volumes(vmid).map(({size, volid}) => [volid, size])

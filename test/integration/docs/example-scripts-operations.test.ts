@@ -141,8 +141,9 @@ describe('example scripts for containers and daily operations', () => {
     guests().update(101, {behaviour: {...guest(101).behaviour, shutdownSeconds: 3600}})
     const runningAtNodeShutdown: number[][] = []
     scripts.cluster.intercept = (request) => {
-      if (request.method === 'POST' && /^\/nodes\/\w+\/status$/.test(request.path))
+      if (request.method === 'POST' && /^\/nodes\/\w+\/status$/.test(request.path)) {
         runningAtNodeShutdown.push(runningVmids())
+      }
       return undefined
     }
     await scripts.run('power-failure', {args: ['pve1'], env: {GRACE: '10s'}})

@@ -15,7 +15,7 @@ const tasks = [...page.matchAll(/^\| (.+?) +\| (.+?) +\| `(homelab .+?)` +\|$/gm
 describe('tasks of the web interface', () => {
   it('at least 60 tasks of the web interface are covered', () => expect(tasks).to.have.length.greaterThan(59))
 
-  for (const pveVersion of ['8.4', '9.2'] as const)
+  for (const pveVersion of ['8.4', '9.2'] as const) {
     describe(`on Proxmox VE ${pveVersion}`, () => {
       let cluster: TestCluster
 
@@ -25,10 +25,12 @@ describe('tasks of the web interface', () => {
       })
       after(() => cluster.stop())
 
-      for (const {command, title} of tasks)
+      for (const {command, title} of tasks) {
         it(title, async () => {
           const text = await playScene(cluster, {title, text: `$ ${command}`})
           expect(text.split('\n').filter((line) => /^(?:exit \d|\| error|{"error)/.test(line))).to.deep.equal([])
         })
+      }
     })
+  }
 })

@@ -252,8 +252,9 @@ for (const pveVersion of RELEASES) {
             request.method === method &&
             /\/qemu\/103\/config$/.test(request.path) &&
             guests.get(103)!.node === 'pve2'
-          )
+          ) {
             guests.update(103, {node: 'pve1'})
+          }
           return undefined
         }
         const {exitCode, result} = await run(['vm', 'config', 'set', 'scratch', 'cores=5'])

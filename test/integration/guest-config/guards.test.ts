@@ -62,10 +62,11 @@ describe('guards that several commands share', () => {
       'set dns lxc.idmap=u lxc.idmap=g',
       'set dns --unset lxc.idmap',
       'create app debian-12 --set lxc.idmap=u',
-    ])
+    ]) {
       expect(await refused(`lxc ${line} --dry-run`))
         .to.contain('devN')
         .and.contain('/etc/pve/lxc/')
+    }
   })
 
   it('disk set keeps the volume, refuses a taken path, and changes a bind mount over SSH', async () => {

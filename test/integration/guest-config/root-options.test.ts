@@ -112,10 +112,11 @@ describe('root-only options and snippets', () => {
   ]) {
     it(`needs both SSH and the privilege: ${line}`, async () => {
       const before = structuredClone(config(202))
-      for (const flag of ['', ' --dry-run'])
+      for (const flag of ['', ' --dry-run']) {
         expect(await run(line + flag, 4, brokenSsh.env))
           .to.match(/pct set|install -m/)
           .and.to.match(/Try it: ssh root@\S+ true/)
+      }
       expect(await run(line, 4, AUDITOR)).to.match(/needs (?:VM.Config|Datastore)/)
       expect([config(202), config(700)]).to.deep.equal([before, undefined])
     })
@@ -132,8 +133,9 @@ describe('root-only options and snippets', () => {
 
   it('takes no path from a project file', async () => {
     write('homelab.yaml', '{defaults: {storage: "/dev/sda,serial="}, machineClasses: {raw: {image: /dev/sda}}}')
-    for (const login of [{}, ROOT_LOGIN])
+    for (const login of [{}, ROOT_LOGIN]) {
       expect(await run(`${MEDIA} --storage local-lvm`, 4, login)).to.contain('storage is a path')
+    }
     expect(await run('vm create x --class raw --storage local-lvm', 5, ROOT_LOGIN)).to.contain('"raw" not found')
   })
 
@@ -144,8 +146,9 @@ describe('root-only options and snippets', () => {
   ]) {
     it(`root@pam needs the flag for a file with ${keys}`, async () => {
       write('guest.yaml', `{kind: ${kind}, name: x, vmid: 700, ${keys}}`)
-      for (const command of [`${kind} create`, 'apply --yes'])
+      for (const command of [`${kind} create`, 'apply --yes']) {
         expect(await run(`${command} -f guest.yaml`, 4, ROOT_LOGIN)).to.contain('--allow-root-options')
+      }
       expect(config(700)).to.equal(undefined)
     })
   }
@@ -178,8 +181,9 @@ describe('root-only options and snippets', () => {
       'lxc create x debian-12 --set features=keyctl=1 --feature fuse',
       'vm create x --empty --set cores=3 --cores 2',
       'vm create x ubuntu-22.04 --set net0=virtio --net vmbr0',
-    ])
+    ]) {
       expect(await run(line, 2)).to.contain('conflicts with another flag')
+    }
     await run('lxc create x debian-12 --set features=keyctl=1 --dry-run')
     await run('vm create x --empty --vmid 700 --disk local-lvm:5 --set scsi0=local-lvm:1')
     expect(config(700)).to.include.keys('scsi0', 'scsi1')
@@ -193,8 +197,9 @@ describe('root-only options and snippets', () => {
   })
 
   it('checks a hook script before any change', async () => {
-    for (const script of ['./hook.sh', 'local:snippets/../../x'])
+    for (const script of ['./hook.sh', 'local:snippets/../../x']) {
       expect(await run(`lxc set 202 hookscript=${script} --dry-run`, 2)).to.contain('snippet upload')
+    }
     expect(await run(`${MEDIA} --set hookscript=local:snippets/no.sh`, 8)).to.contain('does not exist')
     expect(config(700)).to.equal(undefined)
   })

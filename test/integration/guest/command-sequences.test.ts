@@ -63,12 +63,14 @@ describe('commands that follow each other without a pause', () => {
         continue
       }
 
-      if (line.startsWith('backup'))
+      if (line.startsWith('backup')) {
         expect(
           [...store.of('volumes').values()].map(({volid}) => volid),
           history,
         ).to.include(volume)
-      else expect(status, history).to.equal(actualStatus())
+      } else {
+        expect(status, history).to.equal(actualStatus())
+      }
       const snapshots = Object.keys(store.of('guests').get(VMID)?.snapshots ?? {})
       if (/^snapshot (create|rollback)/.test(line)) expect(snapshots, history).to.include(name)
       for (const snapshot of deleted) expect(snapshots, history).not.to.include(snapshot)

@@ -136,16 +136,18 @@ describe('inventory and ssh-config', () => {
     const inventory = await cluster.run(['inventory', '-o', 'yaml'])
     const {children, hosts} = parse(inventory.stdout, {version: '1.1'}).all
     expect(Object.keys(hosts)).to.deep.equal(HOSTILE_HOST_NAMES)
-    for (const group of Object.keys(children))
+    for (const group of Object.keys(children)) {
       expect(group)
         .to.match(/^[a-z]\w+$/)
         .and.not.be.oneOf(HOSTILE_HOST_NAMES)
+    }
     expect(inventory.stdout).not.to.match(/\{[{%#]|lookup/)
     expect(inventory.stderr).to.contain('Web (VM 301): ignored its invalid cloud-init user')
 
     const {stdout} = await cluster.run(['ssh-config'])
-    for (const line of stdout.split('\n'))
+    for (const line of stdout.split('\n')) {
       expect(line).to.match(/^(?:|# [\w :]+|Host [\w.-]+\.pve| {2}(?:HostName|HostKeyAlias|User) \w[\w.:-]*)$/)
+    }
     expect((await cluster.run(['ssh-config', '-l', 'vmid=300', '-o', 'name'])).stdout).to.equal('web_300.pve\n')
   })
 

@@ -123,8 +123,9 @@ describe('three hundred guests', () => {
     await open((guest, index) => (index < 24 ? guest : {...guest, config: {...guest.config, tags: 'other'}}))
     const {ask} = clientOf(cluster.simulator)
     const managed = [1002, 1004, 1011]
-    for (const vmid of managed)
+    for (const vmid of managed) {
       expect((await ask('POST', '/cluster/ha/resources', {sid: `vm:${vmid}`, state: 'started'})).status).to.equal(200)
+    }
     const {exitCode, json} = await cluster.run([
       ...['proxmox', 'vm', 'shutdown', '-l', 'tag=lab', ...QUICKLY, '--yes', '--json'],
     ])
@@ -134,8 +135,9 @@ describe('three hundred guests', () => {
     const queued = results.filter(({task}: {task: {upid: string}}) => task.upid.includes(':hastop:'))
     expect(queued.map(({vmid}: {vmid: number}) => vmid)).to.deep.equal(managed)
     const guests = cluster.simulator.world.store.of('guests')
-    for (let index = 0; index < 24; index++)
+    for (let index = 0; index < 24; index++) {
       expect(guests.get(1000 + index)!.run, `${1000 + index}`).to.equal(undefined)
+    }
     expect(guests.get(1024)!.run).not.to.equal(undefined)
   })
 

@@ -48,8 +48,9 @@ describe('names of guests', () => {
     const {stdout} = await cluster.run(['proxmox', 'vm', 'list', '-l', 'vmid~^10[0-3]$', '-o', 'name'])
     const words = stdout.trim().split('\n')
     expect(words).to.include.members(['100', 'vmid=101', '103'])
-    for (const [index, word] of words.entries())
+    for (const [index, word] of words.entries()) {
       expect((await run('vm', 'show', word)).result.vmid).to.equal(100 + index)
+    }
   })
 
   for (const [way, argv] of [

@@ -149,8 +149,9 @@ describe('guests of a node that has been offline for ten minutes', () => {
   })
 
   it('--if-not-exists still accepts a guest of an online node', async () => {
-    for (const line of ['lxc create visible debian-12', 'backup restore saved --as visible'])
+    for (const line of ['lxc create visible debian-12', 'backup restore saved --as visible']) {
       expect((await succeed(`${line} --if-not-exists --json`)).json()).to.include({changed: false})
+    }
   })
 
   for (const command of ['backup prune --keep-last 1 --trust-server --yes', 'backup list']) {

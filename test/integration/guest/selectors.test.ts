@@ -48,10 +48,11 @@ describe('selecting guests by name, by selector or with --all', () => {
       ['backup', 'list', 'db'],
       ['backup', 'audit', 'db'],
       ['vm', 'tag', 'list', 'db'],
-    ])
+    ]) {
       expect(await refused(...words, '-l', 'tag=dev'))
         .to.contain('(db)')
         .and.to.contain('-l tag=dev')
+    }
   })
 
   it('refuses names together with a pool, and a selector together with --all', async () => {

@@ -164,7 +164,7 @@ describe('while the list of guests is out of date', () => {
   for (const [what, isTaken] of [
     ['its former name', false],
     ['a name of its own if its former one is taken, too', true],
-  ] as const)
+  ] as const) {
     it(`leaves a name to a guest that was renamed at the same time, and keeps ${what}`, async () => {
       const {ask} = clientOf(cluster.simulator)
       const set = (vmid: number, name: string) =>
@@ -185,6 +185,7 @@ describe('while the list of guests is out of date', () => {
       const names = guests.filter(({vmid}) => [100, 101, 103].includes(vmid)).map(({config}) => config['name'])
       expect(names).to.deep.equal(isTaken ? ['web', 'scratch', 'web-103'] : ['web', 'git', 'scratch'])
     })
+  }
 
   it('restores no copy under a name that another guest has', async () => {
     const {vmid} = await run('vm create old ubuntu-22.04')
@@ -245,8 +246,9 @@ describe('while the list of guests is out of date', () => {
   it('shows the state that a guest has now', async () => {
     const guests = cluster.simulator.world.store.of('guests')
     guests.update('100', {run: {...guests.get('100')!.run!, paused: true}})
-    for (const command of ['vm show db', 'vm stats db'])
+    for (const command of ['vm show db', 'vm stats db']) {
       expect(await run(command), command).to.include({status: 'paused'})
+    }
   })
 
   it('refreshing a stale list needs few extra requests', async () => {

@@ -26,12 +26,13 @@ describe('--web', () => {
     'lxc show dns': '/#v1:0:=lxc%2F200',
     'vm console db': '/?console=kvm&novnc=1&vmid=100&vmname=db&node=pve1',
     'lxc console dns': '/?console=lxc&xtermjs=1&vmid=200&vmname=dns&node=pve1',
-  }))
+  })) {
     it(`${line} prints the address without a browser`, async () => {
       const {url} = (await run(`${line} --web --json`)).json()
       expect(url.replace(/^https:\/\/127\.0\.0\.1:\d+/, '')).to.equal(page)
       expect(await run(`${line} --web`)).to.include({exitCode: 0, stdout: `${url}\n`})
     })
+  }
 
   it('gives the browser the address, and no credentials', async () => {
     const file = path.join(folder, 'seen')
@@ -43,7 +44,8 @@ describe('--web', () => {
   })
 
   it('refuses the flags of a text console', async () => {
-    for (const flag of ['--stdin', '--serial serial0'])
+    for (const flag of ['--stdin', '--serial serial0']) {
       expect(await run(`vm console db --web ${flag}`)).to.include({exitCode: 2, stdout: ''})
+    }
   })
 })

@@ -193,7 +193,7 @@ for (const pveVersion of RELEASES) {
     })
 
     // One release is enough: it takes as long as a ring of nodes that closes again.
-    if (pveVersion !== '8.4')
+    if (pveVersion !== '8.4') {
       it('a drain stops with exit code 8 or 12 if a target node dies, and prints the next step', async () => {
         const [{to}] = (await node('drain', 'pve2', '--dry-run')).json().moves
         cluster.intercept = ({method, path: requested}) => {
@@ -208,6 +208,7 @@ for (const pveVersion of RELEASES) {
         expect([8, 12], stopped.stdout).to.include(stopped.exitCode)
         expect(stopped.json().error.hint).to.contain('node return pve2')
       })
+    }
 
     it('a drain stops if someone else migrates a guest meanwhile', async () => {
       const [, second] = (await node('drain', 'pve2', '--dry-run')).json().moves

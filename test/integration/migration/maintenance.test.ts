@@ -84,8 +84,9 @@ for (const pveVersion of RELEASES) {
     const prefer = async (strict: boolean) => {
       const rules = cluster.simulator.world.store.of('haRules')
       const rule = {type: 'node-affinity', resources: 'vm:101', nodes: 'pve2', strict: strict ? 1 : 0}
-      if (pveVersion !== '8.4') rules.put('home', rule)
-      else {
+      if (pveVersion !== '8.4') {
+        rules.put('home', rule)
+      } else {
         cluster.simulator.world.store
           .of('haGroups')
           .put('home', {type: 'group', nodes: 'pve2', restricted: strict ? 1 : 0})

@@ -107,8 +107,9 @@ for (const pveVersion of RELEASES) {
       }
 
       expect(writes()).to.deep.equal([])
-      for (const more of [['--overcommit'], ['--target-storage', 'ssd'], ['--target-storage', 'local-lvm:ssd']])
+      for (const more of [['--overcommit'], ['--target-storage', 'ssd'], ['--target-storage', 'local-lvm:ssd']]) {
         expect((await move('vm', ...argv, ...more, '--dry-run')).exitCode, more.join(' ')).to.equal(0)
+      }
     })
 
     it('names the offline source or target node', async () => {

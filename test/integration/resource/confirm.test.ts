@@ -47,8 +47,9 @@ describe('confirm-or-revert in apply and undo', () => {
   }
 
   const expectNoFirewall = async () => {
-    for (const argv of [['firewall'], ['vm', 'db']])
+    for (const argv of [['firewall'], ['vm', 'db']]) {
       expect((await folder.run(['export', ...argv])).stdout).not.to.match(/kind: firewall|firewall:\n/)
+    }
   }
 
   it('reverts all firewalls of an apply that is not confirmed', async () => {

@@ -58,7 +58,7 @@ describe('side effects of firewall, network and access commands', () => {
       {type: 'group', action: 'web'},
       'security group web is still used by a rule of firewall guest/100',
     ],
-  ] as const)
+  ] as const) {
     it(`${line} needs --force while ${request} refers to it`, async () => {
       await send(cluster, `POST ${request}`, values)
       await expectRefusal(line, message)
@@ -66,6 +66,7 @@ describe('side effects of firewall, network and access commands', () => {
       expect(forced.exitCode, forced.stderr).to.equal(0)
       expect(forced.stderr).to.contain(message)
     })
+  }
 
   it('refuses to delete an alias that the firewall of a VNet uses', async () => {
     await send(cluster, 'POST /cluster/sdn/zones', {zone: 'lab', type: 'simple'})
@@ -120,7 +121,7 @@ describe('side effects of firewall, network and access commands', () => {
   for (const [bare, full] of [
     ['192.0.2.7', '192.0.2.7/32'],
     ['2001:db8::7', '2001:db8::7/128'],
-  ])
+  ]) {
     it(`${full} equals ${bare} in IP sets and rules`, async () => {
       const rule = 'firewall rule add --direction in --action ACCEPT --if-not-exists --source'
       await run(`firewall ipset add trusted ${full}`)
@@ -131,13 +132,15 @@ describe('side effects of firewall, network and access commands', () => {
           `firewall ipset add trusted ${full} --if-not-exists`,
           `${rule} ${full}`,
           `firewall allow db 22/tcp --from ${full}`,
-        ])
+        ]) {
           expect((await run(line)).exitCode, line).to.equal(0)
+        }
       })
       expect(writes).to.deep.equal([])
       await run(`firewall ipset remove trusted ${full} --yes --if-exists`)
       expect(await send(cluster, `GET ${CLUSTER}/ipset/trusted`)).to.deep.equal([])
     })
+  }
 
   it('network set warns that it ends DHCP, also in a dry run', async () => {
     const active = {type: 'eth', method: 'dhcp', method6: 'manual', families: ['inet']}

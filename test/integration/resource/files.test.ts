@@ -30,8 +30,9 @@ describe('resource files', () => {
       '+ node: pve1',
       '+ disks: [10GiB]',
       '+ image: https://ann:(secret)@',
-    ])
+    ]) {
       expect(stdout).to.contain(line)
+    }
   })
 
   it('lists the changed resources with -o name', async () => {
@@ -76,8 +77,9 @@ describe('resource files', () => {
         'cluster/c.yaml:4:1: group y is already described in cluster/c.yaml:1',
         'cluster/d.yaml:4:11: options.email: is also set by email',
         'cluster/d.yaml:4:26: options.password: is a secret',
-      ])
+      ]) {
         expect(stderr).to.contain(line)
+      }
       expect(stderr).not.to.contain('hunter22')
       expect(cluster.requests).to.have.length(start)
     })

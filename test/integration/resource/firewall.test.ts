@@ -60,8 +60,9 @@ describe('firewalls in resource files', () => {
     const lists = ['aliases', 'ipset', 'ipset/admins', 'groups', 'groups/web'].map((end) => `${CLUSTER}/${end}`)
     const paths = [...lists, ...[CLUSTER, NODE, GUEST].flatMap((base) => [`${base}/options`, `${base}/rules`])]
     const answers: Record<string, Values[]> = {}
-    for (const path of paths)
+    for (const path of paths) {
       answers[path] = (await connection.request('get', path)).unwrapOr(undefined)?.data as Values[]
+    }
     connection.close()
     return answers
   }
@@ -80,8 +81,9 @@ describe('firewalls in resource files', () => {
     await apply(EVERYTHING)
     const expected = await raw()
     const documents = []
-    for (const argv of [['firewall'], ['node', 'pve1'], ['vm', 'db']])
+    for (const argv of [['firewall'], ['node', 'pve1'], ['vm', 'db']]) {
       documents.push((await folder.run(['export', ...argv])).stdout)
+    }
     expect(documents[0]).to.contain('Office: {address: 192.0.2.7, comment: desk}')
     await stop()
     await start()
@@ -188,8 +190,9 @@ describe('firewalls in resource files', () => {
       'rule 4: source',
       'alias nobody',
       'rule 6: comment',
-    ])
+    ]) {
       expect(stderr).to.contain(text)
+    }
   })
 
   it('refuses to delete an item that a guest outside the files uses, or the firewall itself', async () => {

@@ -31,9 +31,11 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       await buildResources(source)
       const {exitCode, stderr} = await folder.run(['export', '--to', 'cluster'], AUDITOR)
       expect(exitCode, stderr).to.equal(0)
-      for (const name of files())
-        if (!LAB_KINDS.includes(/^kind: (.*)/m.exec(folder.read(name))?.[1] ?? ''))
+      for (const name of files()) {
+        if (!LAB_KINDS.includes(/^kind: (.*)/m.exec(folder.read(name))?.[1] ?? '')) {
           fs.rmSync(path.join(folder.path, name))
+        }
+      }
     })
     after(async () => {
       await Promise.all([source.stop(), target.stop()])
@@ -66,8 +68,9 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       expect(await rawResources(target)).to.deep.equal(await rawResources(source))
       const recorded = fs.readdirSync(folder.configDir, {recursive: true, withFileTypes: true})
       expect(recorded.map(({name}) => name)).to.include('history')
-      for (const file of recorded.filter((entry) => entry.isFile()))
+      for (const file of recorded.filter((entry) => entry.isFile())) {
         expect(fs.readFileSync(path.join(file.parentPath, file.name), 'utf8')).not.to.include(LAB_SECRET)
+      }
     })
 
     it('undo reverts an applied export, except that built-in notification entries stay marked as modified', async () => {

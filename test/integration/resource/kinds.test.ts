@@ -94,8 +94,9 @@ describe('the cluster-wide resource kinds', () => {
     ['the login of this run', 'kind: acl, name: /vms, users: {automation@pve: PVEAuditor}'],
     ['the login of this run', 'kind: user, name: automation@pve, groups: [family]'],
   ]
-  for (const [message, ...documents] of REFUSALS)
+  for (const [message, ...documents] of REFUSALS) {
     it(`refuses before the first write: ${documents.join('; ')}`, () => expectRefusal(documents, message))
+  }
 
   it('protects the groups and roles through which the login has rights, but allows to extend them', async () => {
     await apply('kind: group, name: bots', 'kind: user, name: automation@pve, groups: [bots]')
@@ -156,8 +157,9 @@ describe('the cluster-wide resource kinds', () => {
   })
 
   it('switches the way in which a backup job selects its guests', async () => {
-    for (const selection of ['vmids: [100]', 'exclude: [101]', 'pool: lab', 'all: true', 'vmids: [101]'])
+    for (const selection of ['vmids: [100]', 'exclude: [101]', 'pool: lab', 'all: true', 'vmids: [101]']) {
       await apply(`kind: backup-job, name: rest, ${selection}`)
+    }
     expect(await get('/cluster/backup/rest')).not.to.have.any.keys('all', 'pool', 'exclude')
   })
 

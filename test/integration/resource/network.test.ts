@@ -137,8 +137,9 @@ describe('nodes, interfaces and the SDN in resource files', () => {
       )
       const before = await raw(...paths)
       write([])
-      for (const kind of ['node', 'interface', 'sdn-controller', 'sdn-zone', 'sdn-vnet', 'sdn-subnet'])
+      for (const kind of ['node', 'interface', 'sdn-controller', 'sdn-zone', 'sdn-vnet', 'sdn-subnet']) {
         await folder.export(kind)
+      }
       expect(await succeeds(() => folder.apply())).to.deep.equal([])
 
       await restart({pveVersion: version})
@@ -183,8 +184,9 @@ describe('nodes, interfaces and the SDN in resource files', () => {
       'options.bridge_stp: cannot be set through the API',
       'no interface vmbr8',
       'sdn-zone nosuch does not exist',
-    ])
+    ]) {
       expect(text).to.contain(part)
+    }
   })
 
   it('keeps the address and the raw lines of an interface when its comment changes', async () => {

@@ -111,10 +111,11 @@ describe('the login of vm ssh', () => {
       ['--user', 'ann'],
       ['--user', ''],
       ['--', '-l', 'ann'],
-    ])
+    ]) {
       expect((await preview(...args)).stdout)
         .to.match(/^ssh /)
         .and.not.include('ops')
+    }
   })
 
   it('a proxy on the command line replaces the jump host', async () => {
@@ -137,17 +138,21 @@ describe('the login of vm ssh', () => {
   })
 
   it('only options before the remote command set the user', () => {
-    for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id'])
+    for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id']) {
       expect(setsOption(line.split(' '), 'User'), line).to.equal(true)
-    for (const line of ['ls -l', '-t ls -l', '-ilab', '-o UserKnownHostsFile=x', '-- -l'])
+    }
+    for (const line of ['ls -l', '-t ls -l', '-ilab', '-o UserKnownHostsFile=x', '-- -l']) {
       expect(setsOption(line.split(' '), 'User'), line).to.equal(false)
+    }
   })
 
   it('the value of an ssh option is not a remote command', () => {
-    for (const line of ['ls', '-t ls', '-p22 ls', '-- -x', '-o RemoteCommand=ls'])
+    for (const line of ['ls', '-t ls', '-p22 ls', '-- -x', '-o RemoteCommand=ls']) {
       expect(hasRemoteCommand(line.split(' ')), line).to.equal(true)
-    for (const line of ['-t', '-NL 80:localhost:80', '-o User=ann', '-v --'])
+    }
+    for (const line of ['-t', '-NL 80:localhost:80', '-o User=ann', '-v --']) {
       expect(hasRemoteCommand(line.split(' ')), line).to.equal(false)
+    }
   })
 
   it('a hostile cloud-init user never reaches ssh', async () => {
@@ -162,8 +167,9 @@ describe('the login of vm ssh', () => {
   it('the port to wait for comes from the SSH configuration, unless that has a proxy', () => {
     const settings = 'hostname web.lan\nport 2222\nproxyusefdpass no\n'
     expect(directEndpoint(settings)).to.deep.equal({host: 'web.lan', port: 2222})
-    for (const proxy of ['proxyjump gateway', 'proxycommand nc %h %p'])
+    for (const proxy of ['proxyjump gateway', 'proxycommand nc %h %p']) {
       expect(directEndpoint(settings + proxy)).to.equal(undefined)
+    }
   })
 
   it('vm ssh waits for a new VM that is still booting', async () => {
@@ -206,8 +212,9 @@ describe('vm ssh during the first boot', () => {
     let commands = 0
     cluster.intercept = ({path}) => {
       // The first two commands check for /run/nologin and for cloud-init.
-      if (path.endsWith('/agent/exec') && ++commands > 2)
+      if (path.endsWith('/agent/exec') && ++commands > 2) {
         guests.update(vmid, {run: commands === 3 ? {...finished, isBootStuck: true} : finished})
+      }
       return undefined
     }
     const {stderr, stdout} = await run('vm ssh web -- hostname')

@@ -78,7 +78,7 @@ describe('logins in a cluster', () => {
   }
 
   // n2 is forwarded to, n3 has no power
-  for (const node of ['n1', 'n2', 'n3'])
+  for (const node of ['n1', 'n2', 'n3']) {
     it(`an invalid login is refused after three seconds, for a call to ${node}`, async () => {
       const path = `/nodes/${node}/qemu`
       const {Cookie} = ticket()
@@ -98,8 +98,9 @@ describe('logins in a cluster', () => {
       // The measured time includes the delivery of the response.
       for (const {took} of refusals) expect(took).to.be.within(DELAY_SECONDS, 5 * DELAY_SECONDS)
     })
+  }
 
-  for (const node of ['n1', 'n2', 'n3'])
+  for (const node of ['n1', 'n2', 'n3']) {
     it(`a missing privilege on ${node} is reported at once`, async () => {
       const reply = await ask('n1', 'GET', `/nodes/${node}/status`, token(WEAK))
       expect([reply.status, reply.message]).to.deep.equal([
@@ -107,6 +108,7 @@ describe('logins in a cluster', () => {
         `Permission check failed (/nodes/${node}, Sys.Audit)\n`,
       ])
     })
+  }
 
   it('a refusal by the connected node is reported at once', async () => {
     const created = await ask('n1', 'POST', '/nodes/n2/qemu', token(ROOT), {vmid: '100'})

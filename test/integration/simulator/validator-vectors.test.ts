@@ -68,8 +68,9 @@ describe("the simulator's validation, compared with Proxmox VE 9.2", () => {
     const work = async (): Promise<void> => {
       for (let vector = queue.shift(); vector; vector = queue.shift()) {
         const wrong = judge(vector, await send(vector))
-        if (wrong !== undefined)
+        if (wrong !== undefined) {
           found.push(`${vector.method} ${vector.path} ${vector.form ?? ''} (${vector.why}): ${JSON.stringify(wrong)}`)
+        }
       }
     }
 

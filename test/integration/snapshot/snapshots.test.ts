@@ -192,8 +192,9 @@ describe('snapshots', () => {
     await open()
     await done('create', 'web', 'before')
     expect((await refused(6, 'create', 'web', 'before')).code).to.equal('already-exists')
-    for (const name of ['current', 'x', '1st', 'a.b', 'a'.repeat(41), 'x{what}'])
+    for (const name of ['current', 'x', '1st', 'a.b', 'a'.repeat(41), 'x{what}']) {
       expect((await refused(2, 'create', 'web', '--name', name)).code, name).to.equal('usage')
+    }
     expect((await refused(2, 'create', 'dns', 'vzdump')).message).to.contain('container')
     expect((await refused(2, 'create', 'web', 'db')).hint).to.contain('--name db')
     expect((await refused(5, 'create', 'nobody', 'before')).code).to.equal('not-found')
@@ -318,8 +319,9 @@ describe('snapshots', () => {
     for (const guestWords of [
       ['gone', 'db'],
       ['web', '101'],
-    ])
+    ]) {
       await refused(2, 'delete', ...guestWords, 'build', '--if-exists', '--yes')
+    }
     const {hint} = await refused(2, 'delete', 'web', 'db', 'build', '--if-exists', '--yes')
     await done(...hint.split('homelab proxmox snapshot ')[1].split(' '), '--yes')
     expect([names(100), names(101)]).to.deep.equal([[], []])

@@ -42,8 +42,9 @@ export async function cuttingProxy(target: {readonly host: string; readonly port
     client.on('data', (chunk: Buffer) => {
       const part = chunk.subarray(0, limit - proxy.passed)
       proxy.passed += part.length
-      if (proxy.passed >= limit) onward.write(part, () => setImmediate(end))
-      else if (!onward.write(part)) {
+      if (proxy.passed >= limit) {
+        onward.write(part, () => setImmediate(end))
+      } else if (!onward.write(part)) {
         client.pause()
         onward.once('drain', () => client.resume())
       }

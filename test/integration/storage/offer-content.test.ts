@@ -21,8 +21,9 @@ describe('a cluster without a storage for images', () => {
 
   it('without a terminal, image commands print a command that enables the content type', async () => {
     const enable = 'proxmox storage set local --add-content import'
-    for (const line of [upload, 'proxmox image download https://images.example/disk.raw'])
+    for (const line of [upload, 'proxmox image download https://images.example/disk.raw']) {
       expect((await run(line)).stderr).to.include(`homelab ${enable}\n`)
+    }
     await run(enable)
     expect(await run(upload)).to.include({exitCode: 0})
   })

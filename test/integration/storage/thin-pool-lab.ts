@@ -96,8 +96,9 @@ export class ThinPoolLab {
   /** Changes the volumes of both guests on a storage. */
   editVolumes(storage: string, change: Partial<VolumeRecord>): void {
     const volumes = this.cluster.simulator.world.store.of('volumes')
-    for (const volume of [...volumes.values()])
+    for (const volume of [...volumes.values()]) {
       if (volume.storage === storage && [500, 600].includes(volume.vmid ?? 0)) volumes.update(volumeKey(volume), change)
+    }
   }
 
   /** Sets the free space of a pool, which is watched from then on. */

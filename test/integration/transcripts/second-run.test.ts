@@ -63,11 +63,13 @@ function repeatableLines(file: string, scene: Scene, commands: readonly KnownCom
     const followsFault = script.some((line) => line.startsWith('! {'))
     const isReferenced = /UPID:|backup\/vzdump/.test(part) && /\b(TASK|BACKUP)\b/.test(scene.text)
     // Starting jq costs more than most commands.
-    if (hasEffect || followsFault || isReferenced || typed.includes(' > '))
+    if (hasEffect || followsFault || isReferenced || typed.includes(' > ')) {
       script.push(typed.replace(/ --jq [\w.]+$/, ''))
+    }
     const isComplete = hasEffect && !hasFailed && !/ (--no-wait|>>>)/.test(typed)
-    if (isComplete && !isException(typed.replace('$ homelab proxmox ', '')))
+    if (isComplete && !isException(typed.replace('$ homelab proxmox ', ''))) {
       lines.push({command, file, scene, script: [...script], hasWrites, followsFault})
+    }
   }
 
   return lines

@@ -71,8 +71,9 @@ export class DiskLayer {
     const tables = Math.ceil(this.sectors / TABLE_ENTRIES)
     const header = Buffer.alloc((DIRECTORY_SECTOR + Math.ceil((tables * 4) / SECTOR)) * SECTOR)
     header.write('COWD')
-    for (const [index, value] of [1, 3, this.sectors, 1, DIRECTORY_SECTOR, tables, header.length / SECTOR].entries())
+    for (const [index, value] of [1, 3, this.sectors, 1, DIRECTORY_SECTOR, tables, header.length / SECTOR].entries()) {
       header.writeUInt32LE(value, 4 + 4 * index)
+    }
     fs.writeFileSync(nameOf('-delta'), header)
     return DiskLayer.#describe(nameOf(''), [
       `parentCID=${this.cid}`,
@@ -87,8 +88,9 @@ export class DiskLayer {
     const isBase = this.parent === undefined
     const fd = fs.openSync(this.dataFile, 'r+')
     if (isBase) fs.writeSync(fd, data, 0, data.length, firstSector * SECTOR)
-    for (let index = 0; !isBase && index * SECTOR < data.length; index++)
+    for (let index = 0; !isBase && index * SECTOR < data.length; index++) {
       fs.writeSync(fd, data, index * SECTOR, SECTOR, locate(fd, firstSector + index, true) * SECTOR)
+    }
     fs.closeSync(fd)
     this.set('CID', newCid())
   }

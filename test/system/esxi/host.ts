@@ -233,8 +233,9 @@ export class HostModel {
   /** Deletes all VMs and files. */
   async clear(): Promise<void> {
     for (const vm of this.vms.values()) await this.delete(vm)
-    for (const root of this.simulator.datastores.values())
+    for (const root of this.simulator.datastores.values()) {
       for (const name of fs.readdirSync(root)) fs.rmSync(path.join(root, name), {recursive: true})
+    }
   }
 
   /** Does what `vmkfstools -i` does. qemu-img reads the chain, so that a wrong descriptor cannot go unnoticed. */

@@ -52,8 +52,9 @@ describe('restores of ESXi VMs', () => {
     const restored = lab.host.vm('web')
     expect(restored).to.include({isRunning: true, uuid: vm.uuid})
     expect([restored.read(), restored.read(1, 'scsi0:1'), vm.read()]).to.deep.equal(['saved', 'scratch', 'newer'])
-    for (const key of ['ethernet0.address', 'serial0.filename', 'vc.uuid'])
+    for (const key of ['ethernet0.address', 'serial0.filename', 'vc.uuid']) {
       expect(restored.settings[key], key).to.equal(vm.settings[key])
+    }
     expect(stdout).not.to.contain('were not restored')
     await lab.backUp()
   })

@@ -40,8 +40,9 @@ export class Sdk {
   constructor(private readonly host: HostModel) {}
 
   async expireSessions(): Promise<void> {
-    for (const cookie of this.sessions)
+    for (const cookie of this.sessions) {
       await this.host.simulator.call('Logout', 'SessionManager', 'ha-sessionmgr', '', cookie)
+    }
     this.sessions.clear()
   }
 
@@ -93,8 +94,9 @@ export class Sdk {
     }
 
     if (method === 'RemoveSnapshot_Task' && conditions.keepsSnapshots) return async () => ''
-    if (method === 'RegisterVM_Task')
+    if (method === 'RegisterVM_Task') {
       return async () => result('VirtualMachine', (await host.register(value('path'), value('name'))).id)
+    }
     if (method === 'CopyVirtualDisk_Task') {
       if (value('diskType') !== 'thin') return failing('InvalidArgument')
       return () => host.copyDisk(value('sourceName'), value('destName')).then(() => '', failing('FileFault'))
@@ -103,8 +105,9 @@ export class Sdk {
     if (vm === undefined) return undefined
     const {settings} = vm
     const hasMoved = !vm.file.includes(`/${settings['uuid.location']}/`)
-    if (method === 'PowerOnVM_Task' && hasMoved && settings['uuid.action'] === undefined)
+    if (method === 'PowerOnVM_Task' && hasMoved && settings['uuid.action'] === undefined) {
       return failing('QuestionPending')
+    }
     if (method !== 'CreateSnapshot_Task') return undefined
     if (vm.isRunning && settings['pcipassthru0.present'] === 'TRUE') return failing('SnapshotIncompatibleDeviceInVm')
     if (value('quiesce') === 'true' && conditions.failsToQuiesce) return failing('FilesystemQuiesceFault')
@@ -170,11 +173,12 @@ export class Sdk {
     const tasks = [...this.#tasks].filter(([, task]) => task.vm === vm).slice(-1)
     const refs = tasks.map(([key]) => `<ManagedObjectReference type="Task">${key}</ManagedObjectReference>`)
     replace('recentTask', property('recentTask', 'ArrayOfManagedObjectReference', refs.join('')))
-    if (conditions.needsConsolidation)
+    if (conditions.needsConsolidation) {
       replace(
         'runtime',
         property('runtime', 'VirtualMachineRuntimeInfo', '<consolidationNeeded>true</consolidationNeeded>'),
       )
+    }
     if (conditions.hidesDevices) replace('config.hardware.device', '')
     if (vm.isInvalid) {
       for (const name of ['config.uuid', 'config.files.vmPathName']) replace(name, '')

@@ -61,8 +61,9 @@ export class Simulator {
     const login = `<userName>${USER}</userName><password>${escapeXml(PASSWORD)}</password>`
     const body = envelope(`<Login xmlns="urn:vim25"><_this type="SessionManager">ha-sessionmgr</_this>${login}</Login>`)
     simulator.#cookie = (await simulator.post(body, '')).cookie!
-    for (const entry of fs.readdirSync(folder))
+    for (const entry of fs.readdirSync(folder)) {
       simulator.datastores.set(/LocalDS_\d/.exec(entry)![0], path.join(folder, entry))
+    }
     return simulator
   }
 

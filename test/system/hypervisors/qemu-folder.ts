@@ -67,9 +67,11 @@ export class QemuFolder {
   async write(guest: string, text: string): Promise<void> {
     const source = this.folder.write('text', text.padEnd(TEXT.bytes))
     const command = `write -s ${source} ${TEXT.offset} ${TEXT.bytes}`
-    if ((await this.monitor(guest, `qemu-io ${DISK} "${command}"`)) === undefined)
+    if ((await this.monitor(guest, `qemu-io ${DISK} "${command}"`)) === undefined) {
       execFileSync('qemu-io', ['-c', command, this.at(guest)])
-    else await this.monitor(guest, `qemu-io ${DISK} flush`)
+    } else {
+      await this.monitor(guest, `qemu-io ${DISK} flush`)
+    }
   }
 
   read(guest: string): string {

@@ -88,8 +88,9 @@ describe('alerts', () => {
     const severityOf = (check: string) =>
       doctorAlert({check, code: 'node-silent', severity: 'problem', subject: 'pve1', message: 'broken'}).severity
     for (const check of ['connection', 'ha', 'pools', 'smart']) expect(severityOf(check), check).to.equal('critical')
-    for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services'])
+    for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services']) {
       expect(severityOf(check), check).to.equal('warning')
+    }
   })
 
   it('a hostile name in a next step stays one argument', async () => {
@@ -129,8 +130,9 @@ describe('alerts', () => {
       homelab`autopilot backup run db --force`,
       homelab`autopilot rollback db`,
       homelab`proxmox vm delete db`,
-    ])
+    ]) {
       expect(alertAdvice(prose`To go on: ${command}`).step, String(command)).to.equal(undefined)
+    }
   })
 
   it('advice with two commands keeps the first command and the other sentences', () => {

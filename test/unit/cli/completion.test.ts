@@ -158,8 +158,9 @@ describe('completion in a shell', () => {
     ['powershell', ['proxmox', 'vm', '=sh'], 'show\tDoes it.\n'],
     ['fish', ['proxmox', 'iso', 'upload', ''], ':files\n'],
     ['zsh', ['nonsense', ''], ''],
-  ] as const)
+  ] as const) {
     it(`answers ${shell} with ${JSON.stringify(text)}`, () => expect(printed(shell, ...words)).to.equal(text))
+  }
 
   it('lists names with the context that was typed, and remembers them', () => {
     const line = ['zsh', 'proxmox', 'vm', 'start', '-c', 'lab', '']

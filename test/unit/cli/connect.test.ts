@@ -17,7 +17,7 @@ describe('a second factor', () => {
       [' ', ['totp'], undefined],
       [undefined, ['totp'], undefined],
     ]
-  for (const [typed, kinds, answer] of cases)
+  for (const [typed, kinds, answer] of cases) {
     it(`the second factor is ${answer ?? 'missing'} after "${typed ?? 'Ctrl+C'}" for ${kinds.join(' and ')}`, async () => {
       const text = () => (typed === undefined ? errAsync(failure('interrupted', 'cancelled')) : okAsync(typed))
       const given = await askSecondFactor({possible: true, text} as unknown as Prompt)({
@@ -27,6 +27,7 @@ describe('a second factor', () => {
       })
       expect(given && `${given.kind} ${given.code}`).to.equal(answer)
     })
+  }
 
   it('the prompt names the expected factor, and reports a wrong code', async () => {
     const asked: string[] = []

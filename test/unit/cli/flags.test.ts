@@ -24,7 +24,8 @@ describe('a size on the command line', () => {
       ['50MiB', 51_200],
       ['0', 0],
       ['1B', 1],
-    ] as const)
+    ] as const) {
       expect(await read('--bandwidth', text), text).to.include({bandwidth: kibibytes})
+    }
   })
 })

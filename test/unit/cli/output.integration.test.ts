@@ -202,8 +202,9 @@ describe('text width', () => {
     ['👍🏽', 2],
     ['—', 1],
   ]
-  for (const [text, width] of widths)
+  for (const [text, width] of widths) {
     it(`${JSON.stringify(text)} takes ${width}`, () => expect(textWidth(text)).to.equal(width))
+  }
 
   it('never exceeds the width it cuts to', () => {
     for (let width = 1; width < 8; width++) expect(textWidth(truncate('a日本語b', width))).to.be.at.most(width)

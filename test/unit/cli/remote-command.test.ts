@@ -25,11 +25,12 @@ describe('flags in a remote command', () => {
     'vm ssh web mysql --password=secret': '--password',
     'vm exec web df --help': '--help',
     'lxc exec -l tag=lab df -h': '-h',
-  }))
+  })) {
     it(`${line} is refused`, () => {
       expect(refusalOf(line)?.message).to.include(`whether ${flag} is`)
       expect(String(refusalOf(line)?.hint)).not.to.include('secret')
     })
+  }
 
   for (const line of [
     'vm ssh web -h',
@@ -39,8 +40,9 @@ describe('flags in a remote command', () => {
     'vm ssh web -- grep -v error -- log',
     'vm exec web db -q -- df -h',
     'vm start web db -q',
-  ])
+  ]) {
     it(`${line} is unambiguous`, () => {
       expect(refusalOf(line)).to.equal(undefined)
     })
+  }
 })

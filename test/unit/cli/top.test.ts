@@ -94,8 +94,9 @@ describe('top', () => {
       [10_000, 10_000],
       [12_000, 10_000],
       [18_000, 10_000],
-    ] as const)
+    ] as const) {
       state = withSample(state, at(ms, bytes))
+    }
     expect(guestsIn(state)[0]?.netBytesPerSecond).to.equal(1000)
     // Nothing has moved for longer than that; a restarted guest counts from zero.
     expect(guestsIn(withSample(state, at(26_000, 10_000)))[0]?.netBytesPerSecond).to.equal(0)
@@ -123,11 +124,12 @@ describe('top', () => {
     [['\t', 'l'], 'proxmox:task:log', ['UPID:b']],
     [['\t', 'j', '\r'], 'proxmox:task:log', ['UPID:c']],
   ]
-  for (const [keys, id, argv] of errands)
+  for (const [keys, id, argv] of errands) {
     it(`runs ${id.replaceAll(':', ' ')} ${argv.join(' ')}`, () => {
       const before = after(...keys.slice(0, -1))
       expect(press(before, keys.at(-1) ?? '')).to.deep.equal({id, argv})
     })
+  }
 
   it('asks before a snapshot, and names the guest', () => {
     expect(after('p').asked?.question).to.equal('Take a snapshot of old?')
@@ -180,13 +182,14 @@ describe('top', () => {
       [40, 16],
       [80, 24],
       [120, 60],
-    ] as const)
+    ] as const) {
       for (const selected of [100, 130, 159]) {
         const lines = topLines({...firstState(sample(0, many)), selected}, {columns, rows})
         expect(lines.length).to.be.at.most(rows)
         for (const line of lines) expect(line.length, line).to.be.at.most(columns)
         expect(lines.filter((line) => line.startsWith('> ')).join()).to.match(new RegExp(`^> +${selected} `))
       }
+    }
   })
 
   it('top lists full resources first, and explains stale data', () => {
@@ -337,11 +340,12 @@ TIME  2 guests running, memory 8 GiB of 32 GiB
 Shut down old? y: yes, any other key: no`,
     ],
   ]
-  for (const [title, state, rows, lines] of PICTURES)
+  for (const [title, state, rows, lines] of PICTURES) {
     it(`shows ${title}`, () => {
       const shown = topLines(state, {columns: 72, rows}).map((line) => line.trimEnd())
       expect(shown.join('\n').replaceAll(/(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'TIME')).to.equal(lines.trimStart())
     })
+  }
 })
 
 describe('finished tasks in top', () => {

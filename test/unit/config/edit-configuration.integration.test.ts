@@ -84,8 +84,9 @@ describe('changing the configuration', () => {
     folder.write('config.yaml', TEXT)
     const environment = folder.environment()
     const context = {name: 'lab', file: path.join(folder.path, 'config.yaml')}
-    for (const defaults of [{bridge: 'vmbr1', storage: 'nas'}, {bridge: 'vmbr2'}] as Record<string, string>[])
-      (await saveNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
+    for (const defaults of [{bridge: 'vmbr1', storage: 'nas'}, {bridge: 'vmbr2'}] as Record<string, string>[]) {
+      ;(await saveNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
+    }
     const {contexts} = (await loadConfiguration(environment))._unsafeUnwrap()
     expect(contexts.lab?.nodes).to.deep.equal({pve1: {bridge: 'vmbr2', storage: 'nas'}})
     expect(folder.read()).to.include('# in the cellar')

@@ -121,10 +121,11 @@ describe('which context is used', () => {
 
   it('explains how to approve the project file that defines the requested context', () => {
     const unapproved = {file: '/w/homelab.yaml', contexts: ['ci'], images: [], machineClasses: []}
-    for (const name of [undefined, 'ci'])
+    for (const name of [undefined, 'ci']) {
       expect(plain(resolveContext({...empty, unapproved}, {}, name)._unsafeUnwrapErr().hint)).to.include(
         'homelab config trust',
       )
+    }
     expect(resolveContext({...configuration, unapproved}, {}, 'other')._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 })

@@ -69,8 +69,9 @@ describe('resolving a secret', () => {
   })
 
   it('says which variable is not set', async () => {
-    for (const variable of ['NOPE', 'constructor'])
+    for (const variable of ['NOPE', 'constructor']) {
       expect((await failure({kind: 'env', variable})).message).to.include(variable)
+    }
   })
 
   it('never prints the output of a failed secret command', async () => {

@@ -429,8 +429,9 @@ describe('the rules of the backup audit', () => {
     }
   }
 
-  for (const [title, scenario] of Object.entries(HEALTHY))
+  for (const [title, scenario] of Object.entries(HEALTHY)) {
     it(`accepts ${title}`, () => expect(audit(scenario).findings).to.deep.equal([]))
+  }
 
   it('makes one finding of one cause', () => {
     const {findings} = audit({...noJob, guests: ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({name}))})
@@ -588,8 +589,9 @@ describe('the rules of the backup audit', () => {
 
   it('rejects an invalid ignore rule', () => {
     expect(parseIgnoreRule('no-jobs')._unsafeUnwrapErr().hint).to.contain('no-job?')
-    for (const rule of ['', 'no-job:', 'no-job:a:'])
+    for (const rule of ['', 'no-job:', 'no-job:a:']) {
       expect(parseIgnoreRule(rule)._unsafeUnwrapErr().kind).to.equal('usage')
+    }
   })
 
   for (const name of ['--all', 'web,db', 'vmid=100', '$(reboot)', 'a\nb', '7', 'web']) {

@@ -44,8 +44,9 @@ describe('names of backups', () => {
       'web@2026-01-02 03:04:05',
       'web@2026-01-02',
       'web@2026-01-02T03:04:05Z',
-    ])
+    ]) {
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
+    }
     expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
     for (const bad of [
       '',
@@ -56,8 +57,9 @@ describe('names of backups', () => {
       'web@yesterday',
       '@latest',
       'nas:iso/x.iso',
-    ])
+    ]) {
       expect(parseBackupAddress(bad)._unsafeUnwrapErr().kind, bad).to.equal('usage')
+    }
   })
 
   it('a guest alone means its newest backup, but is not enough to delete it', () => {

@@ -43,8 +43,9 @@ describe('files on storages', () => {
 
   it('file names are parsed from volume IDs', () => {
     expect(readFileVolume('nas:iso/a.iso')).to.deep.equal({storage: 'nas', content: 'iso', name: 'a.iso'})
-    for (const text of ['a.iso', 'local-lvm:vm-100-disk-0', 'nas:backup/x.vma'])
+    for (const text of ['a.iso', 'local-lvm:vm-100-disk-0', 'nas:backup/x.vma']) {
       expect(readFileVolume(text)).to.equal(undefined)
+    }
   })
 
   it('checksums are found in several list formats', () => {

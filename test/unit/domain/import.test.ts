@@ -90,8 +90,9 @@ describe('the rules of vm import', () => {
   })
 
   it('--net refuses a value without a slot, a repeated slot and an invalid VLAN', () => {
-    for (const values of [['vmbr0'], ['net0=vmbr0', 'net0=vmbr1'], ['net0=vmbr0,vlan=5000']])
+    for (const values of [['vmbr0'], ['net0=vmbr0', 'net0=vmbr1'], ['net0=vmbr0,vlan=5000']]) {
       expect(parseNetChoices(values)._unsafeUnwrapErr().kind, values.join()).to.equal('usage')
+    }
   })
 
   it('a VM name on two ESXi hosts is ambiguous until the storage is added', () => {

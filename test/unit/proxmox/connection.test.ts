@@ -599,9 +599,11 @@ describe('connection', () => {
         error.message,
         error.stack ?? '',
       ]
-      for (const text of shown)
-        for (const secret of [TOKEN_SECRET, 'hunter22', 'other&secret', 'other%26secret'])
+      for (const text of shown) {
+        for (const secret of [TOKEN_SECRET, 'hunter22', 'other&secret', 'other%26secret']) {
           expect(text).to.not.include(secret)
+        }
+      }
       expect(error.message).to.include('[redacted]')
     })
 

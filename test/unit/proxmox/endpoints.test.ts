@@ -334,15 +334,16 @@ describe('endpoints', () => {
 
     it('finds the other nodes by /cluster/status and /nodes, and reaches them when the first is gone', async () => {
       const first = await serve(firstCertificate, (request, response) => {
-        if (request.url === '/api2/json/cluster/status')
+        if (request.url === '/api2/json/cluster/status') {
           answer(response, 200, {data: [{type: 'cluster', name: 'lab'}, ...status('127.0.0.1', '127.0.0.2')]})
-        else
+        } else {
           answer(response, 200, {
             data: [
               {node: 'pve1', ssl_fingerprint: firstCertificate.fingerprint},
               {node: 'pve2', ssl_fingerprint: secondCertificate.fingerprint},
             ],
           })
+        }
       })
       const second = await serve(secondCertificate, undefined, {host: '127.0.0.2', port: first.port})
       const connection = connect([first.url])
@@ -439,8 +440,9 @@ describe('endpoints', () => {
       for (const data of [null, 'text', [null, 1, {type: 'node'}, {node: 'pve1', ssl_fingerprint: 'AA'}], {a: 1}]) {
         const server = await serve(firstCertificate, (_request, response) => answer(response, 200, {data}))
         const connection = connect([server.url])
-        for (const path of ['/cluster/status', '/nodes'])
+        for (const path of ['/cluster/status', '/nodes']) {
           expect((await connection.request('get', path)).isOk()).to.equal(true)
+        }
         expect(connection.endpoints.list()).to.have.length(1)
       }
     })

@@ -57,8 +57,9 @@ describe('readReply', () => {
       return 'problem' in read ? read.problem.kind : undefined
     }
     for (const status of [413, 429, 502, 503, 504, 520, 530]) {
-      for (const page of ['<html></html>', 'no available server', '', '{"message":"bad upstream"}'])
+      for (const page of ['<html></html>', 'no available server', '', '{"message":"bad upstream"}']) {
         expect(kindOf(status, page), `${status} ${page}`).to.equal('proxy')
+      }
     }
 
     expect(kindOf(503, '{"data":null,"message":"x"}')).to.equal('status')

@@ -24,8 +24,9 @@ function again(problem: RequestProblem, method: Method, attempt = 1, tookMs = 10
 
 describe('retryPause', () => {
   it('retries a GET after a transient error', () => {
-    for (const problem of [refused, lost, silent, proxy(595), proxy(596), proxy(599)])
+    for (const problem of [refused, lost, silent, proxy(595), proxy(596), proxy(599)]) {
       expect(again(problem, 'get')).to.equal(true)
+    }
   })
 
   it('does not repeat a storage request that timed out, because each attempt can block an API worker', () => {
@@ -138,8 +139,9 @@ describe('retryPause', () => {
       "can't lock file '/var/lock/pve-manager/pve-storage-nas' - got timeout",
       "cfs-lock 'storage-nas' error: got lock request timeout",
       "cfs-lock 'file-user_cfg' error: no quorum!",
-    ])
+    ]) {
       expect(repeats(text), text).to.equal(false)
+    }
   })
 
   it('retries a request that a proxy rejected, even the creation of a guest', () => {
@@ -152,8 +154,9 @@ describe('retryPause', () => {
   it('recognizes requests that lock a guest before their task starts', () => {
     const locking = ['/nodes/pve1/qemu', '/nodes/pve1/lxc', '/nodes/pve1/lxc/200/clone']
     for (const path of locking) expect(locksFirst('post', path), path).to.equal(true)
-    for (const path of ['/nodes/pve1/qemu/100/clone', '/nodes/pve1/lxc/200/status/start', '/nodes/pve1/vzdump'])
+    for (const path of ['/nodes/pve1/qemu/100/clone', '/nodes/pve1/lxc/200/status/start', '/nodes/pve1/vzdump']) {
       expect(locksFirst('post', path), path).to.equal(false)
+    }
     expect(locksFirst('get', '/nodes/pve1/qemu')).to.equal(false)
   })
 })

@@ -49,16 +49,18 @@ class Realm {
     if (cookie === undefined) return 'No ticket'
     const ticket = decodeURIComponent(cookie)
     if (!this.valid.has(ticket)) return 'permission denied - invalid PVE ticket'
-    if (method !== 'GET' && headers.csrfpreventiontoken !== `csrf of ${ticket}`)
+    if (method !== 'GET' && headers.csrfpreventiontoken !== `csrf of ${ticket}`) {
       return 'Permission denied - invalid csrf token'
+    }
     return undefined
   }
 
   private login(login: Record<string, string>): Record<string, unknown> | undefined {
     if (login.username !== 'alice@pve') return undefined
     const challenge = login['tfa-challenge']
-    if (challenge !== undefined)
+    if (challenge !== undefined) {
       return challenge.startsWith('PVE:!tfa!') && login.password === this.code ? this.ticket() : undefined
+    }
     if (login.password !== PASSWORD && !this.valid.has(login.password ?? '')) return undefined
     // A ticket as the password needs no second factor.
     if (!this.challenge || login.password !== PASSWORD) return this.ticket()
@@ -297,7 +299,8 @@ describe('login with a password', () => {
     const [ticket] = [...realm.valid]
     const shown = [...lines, inspect(connection, {depth: 20, showHidden: true})].join('\n')
     expect(lines.length).to.be.greaterThan(5)
-    for (const secret of [PASSWORD, '123456', ticket!, encodeURIComponent(ticket!), 'csrf of', '!tfa!'])
+    for (const secret of [PASSWORD, '123456', ticket!, encodeURIComponent(ticket!), 'csrf of', '!tfa!']) {
       expect(shown).to.not.include(secret)
+    }
   })
 })

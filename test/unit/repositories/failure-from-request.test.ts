@@ -333,8 +333,9 @@ describe('failureFromRequest', () => {
         ["Can't delete vnet if subnets exists", 'conflict'],
         ["Custom certificate exists but 'force' is not set.", 'conflict'],
         ['VM 100 needs to be stopped', 'conflict'],
-      ] as const)
+      ] as const) {
         expect(kindOf(text), text).to.equal(kind)
+      }
     })
 
     it('reports the failed hotplug of a VM as pending', () => {

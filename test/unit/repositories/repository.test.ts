@@ -73,8 +73,9 @@ function returnedBy(method: ts.MemberName): string[] {
   for (let type = enclosing(method, ts.isClassDeclaration); type !== undefined; type = baseOf(type)) {
     const found = type.members.find((member) => nameOf(member) === method.text)
     const last = found !== undefined && ts.isFunctionLike(found) ? bodyOf(found)?.at(-1) : undefined
-    if (last !== undefined && ts.isReturnStatement(last) && last.expression !== undefined)
+    if (last !== undefined && ts.isReturnStatement(last) && last.expression !== undefined) {
       return pathsOf(last.expression)
+    }
   }
 
   throw new Error(`Cannot tell what ${method.text}() returns`)
@@ -87,8 +88,9 @@ function valueOf(constant: ts.Identifier): string[] {
     for (const {initializer, name} of ts.isVariableStatement(statement) ? statement.declarationList.declarations : []) {
       if (initializer === undefined) continue
       if (ts.isIdentifier(name) && name.text === constant.text) return pathsOf(initializer)
-      if (ts.isObjectBindingPattern(name) && name.elements.some((element) => nameOf(element) === constant.text))
+      if (ts.isObjectBindingPattern(name) && name.elements.some((element) => nameOf(element) === constant.text)) {
         return below(initializer, constant.text)
+      }
     }
   }
 

@@ -252,12 +252,14 @@ describe('formats', () => {
           typeof node.format === 'string' &&
           schema.formats[node.format] === undefined &&
           findFormat(node.format) === undefined
-        )
+        ) {
           unknown.add(node.format)
+        }
         if (typeof node.format === 'object') Object.values(node.format).forEach((part) => visit(part))
         if (node.items !== undefined) visit(node.items)
-        for (const child of [...Object.values(node.properties ?? {}), ...(node.oneOf ?? []), ...(node.allOf ?? [])])
+        for (const child of [...Object.values(node.properties ?? {}), ...(node.oneOf ?? []), ...(node.allOf ?? [])]) {
           visit(child)
+        }
       }
       for (const {parameters} of schema.methods()) visit(parameters)
       for (const format of Object.values(schema.formats)) Object.values(format).forEach((part) => visit(part))

@@ -57,8 +57,9 @@ function setUp({exitStatus = 'OK', lists, lock, parents = [], sent}: Course) {
   snapshots.config.callsFake(() => okAsync({}))
   pve.stub(NodeStorageRepository).list.callsFake(() => okAsync([]))
   pve.stub(StorageRepository).snapshotRules.callsFake(() => okAsync(new Map()))
-  for (const change of [snapshots.create, snapshots.delete, snapshots.rollback])
+  for (const change of [snapshots.create, snapshots.delete, snapshots.rollback]) {
     change.callsFake(() => (sent === undefined ? okAsync(UPID) : errAsync(sent)))
+  }
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
   return pve
 }
@@ -195,8 +196,9 @@ describe('snapshots', () => {
       const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
       const {status} = pve.stub(GuestRepository)
       status.returns(okAsync('running'))
-      for (let call = 1; call <= times; call++)
+      for (let call = 1; call <= times; call++) {
         status.onCall(call).returns(errAsync(failure('unreachable', 'timed out')))
+      }
       const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', true)
       const done = await plan.asyncAndThen((planned) => planned.apply({deadline: 60_000}))
       return done.match(

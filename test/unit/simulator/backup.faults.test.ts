@@ -43,8 +43,9 @@ describe('simulated backups that go wrong', () => {
   it('starts a task only on nodes with guests of the pool', async () => {
     api.close()
     api = openApiWorld('demo', {user: 'root@pam', time: 'stepped'})
-    for (const pool of ['lab', 'gone'])
+    for (const pool of ['lab', 'gone']) {
       api.world.store.of('backupJobs').put(pool, {id: pool, pool, schedule: '*:*', storage: 'nas'})
+    }
     startBackupScheduler(api.world)
     await api.world.clock.advance(60)
     const tasks = [...api.world.store.of('tasks').values()]
@@ -65,8 +66,9 @@ describe('simulated backups that go wrong', () => {
     const [backup] = await read(`${NODE}/storage/nas/prunebackups`, KEEP_ALL)
     expect(backup).to.have.keys('volid', 'vmid', 'type', 'ctime', 'mark')
     expect(await api.failure('GET', EXTRACT, {volume: backup.volid}, 'auditor@pve')).to.match(/^403/)
-    for (const kind of ['targets', 'matchers', 'endpoints/sendmail'])
+    for (const kind of ['targets', 'matchers', 'endpoints/sendmail']) {
       expect(await read(`/cluster/notifications/${kind}`)).to.have.length(1)
+    }
   })
 
   it('exceeds the retention only with protected backups, up to their own limit', async () => {

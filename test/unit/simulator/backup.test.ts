@@ -163,8 +163,9 @@ describe('simulated backups', () => {
       process.on('warning', note)
       try {
         const upids: string[] = []
-        for (let count = 0; count < 13; count++)
+        for (let count = 0; count < 13; count++) {
           upids.push(await api.call('POST', '/nodes/pve1/vzdump', {vmid: 100, storage: 'local'}))
+        }
         await Promise.all(upids.map((upid) => api.world.tasks.ended(upid)))
         expect(upids.map((upid) => api.world.tasks.get(upid)?.status)).to.deep.equal(Array(13).fill('OK'))
         expect(warnings).to.deep.equal([])

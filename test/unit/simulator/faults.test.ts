@@ -54,8 +54,9 @@ describe('simulator faults', () => {
       ['/storage/a b', '/api2/json/storage/a%20b', true],
       ['/storage/*', '/api2/json/storage/%zz', true],
     ]
-    for (const [pattern, path, expected] of cases)
+    for (const [pattern, path, expected] of cases) {
       expect(pathPattern(pattern)(path), `${pattern} ${path}`).to.equal(expected)
+    }
   })
 
   it('a fault hits the nth matching request, the given number of times', async () => {

@@ -62,8 +62,9 @@ describe('moving guests in a cluster of three', () => {
       expect(await migrate({target: 'n9'})).to.equal("500 no such cluster node 'n9'")
       expect(await migrate({target: 'n2', targetstorage: 'nope'})).to.equal("500 storage 'nope' does not exist")
       expect(await migrate({target: 'n3'})).to.equal("500 storage 'local2' is not available on node 'n3'")
-      for (const option of [{force: 1}, {migration_type: 'insecure'}])
+      for (const option of [{force: 1}, {migration_type: 'insecure'}]) {
         expect(await migrate({target: 'n2', ...option})).to.match(/400 .*: Only root may use this option\./)
+      }
       expect(await migrate({target: 'n2'}, 'viewer@pve!ro')).to.equal(
         '403 Permission check failed (/vms/100, VM.Migrate)',
       )
@@ -309,8 +310,9 @@ describe('moving guests in a cluster of three', () => {
     await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'shared:1'}], ['n1 lxc', {vmid: 200}])
     expect(await cluster.outcome('POST /nodes/n1/migrateall', {target: 'n2', maxworkers: 2})).to.equal('task: OK')
     for (const vmid of [100, 200]) expect(cluster.world.store.of('guests').get(vmid)!.node).to.equal('n2')
-    for (const type of ['startall', 'stopall', 'suspendall'])
+    for (const type of ['startall', 'stopall', 'suspendall']) {
       expect(await cluster.outcome(`POST /nodes/n1/${type}`)).to.equal('task: OK')
+    }
     const types = (await cluster.call('GET /nodes/n1/tasks')).map(
       ({type, id}: {type: string; id: string}) => `${type}:${id}`,
     )

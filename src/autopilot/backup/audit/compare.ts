@@ -120,8 +120,9 @@ export function isDisproved(finding: StoredFinding, facts: AuditFacts, detected:
     const subject = facts.audited.find(({guest}) => guest.vmid === fault.guest?.vmid)
     if (subject === undefined) return false
     // An unusable storage is a fault of the settings, so its repair shows without a run.
-    if (fault.job !== undefined && fault.code !== 'job-storage-unusable')
+    if (fault.job !== undefined && fault.code !== 'job-storage-unusable') {
       return hasWorkedSince(fault.job, finding.openedAt, subject, facts)
+    }
     return subject.service?.isScheduled === true || workingJobs(subject.guest, facts).length > 0
   }
 

@@ -42,8 +42,9 @@ function messageOf(findings: readonly AuditFinding[]): string {
 function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFault[], job: string | undefined): Prose {
   const {advice, code, fix} = findings[0]!
   // The audit would suggest a second backup job.
-  if (code === 'same-node' && faults.every(({service}) => service !== undefined))
+  if (code === 'same-node' && faults.every(({service}) => service !== undefined)) {
     return prose`To copy the backups to another machine: ${homelab`autopilot add copy`}`
+  }
   // The audit cannot suggest this command, because it does not know the names of services.
   if (code === 'first-backup-pending' && job === undefined) {
     const services = compact(faults.map(({service}) => service))
@@ -89,7 +90,8 @@ function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): string[]
   const storage = facts.jobs?.find(({id}) => id === job)?.storage
   const outages = code === 'run-missed' ? [monitored('api')] : []
   if (storage !== undefined && storageNamed(facts, storage)?.shared) outages.push(monitored('storage', storage))
-  if (storage !== undefined && guest !== undefined)
+  if (storage !== undefined && guest !== undefined) {
     outages.push(monitored('node', guest.node), monitored('storage', `${guest.node}/${storage}`))
+  }
   return outages.map(({name}) => name)
 }

@@ -84,8 +84,9 @@ function isInCatalog(autopilot: Autopilot, service: ServiceSettings, {code, path
     .findings(service.name)
     .filter((finding) => finding.code === IN_CATALOG[code] && finding.destination === undefined)
     .filter(({subject}) => paths?.includes(subject) ?? true)
-  if (code === 'backup-shrank' && makesBackups(autopilot, service))
+  if (code === 'backup-shrank' && makesBackups(autopilot, service)) {
     return severity !== 'problem' || same.every(({acknowledgedAt}) => acknowledgedAt !== undefined)
+  }
   return same.some((finding) => severity !== 'problem' || finding.severity === 'problem')
 }
 

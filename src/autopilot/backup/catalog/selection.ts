@@ -37,8 +37,9 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
 export function foreignBackup(service: string, listed: Listed, from: string | undefined): Backup {
   const {damage, isAuthentic, origin, receipt, serverVerification} = listed
   const backup = {...receipt, service, ...defined({from}), ...(!isAuthentic && {isUnauthenticated: true as const})}
-  if (damage !== undefined)
+  if (damage !== undefined) {
     return {...backup, state: 'damaged', reason: damage.message, ...(damage.isUncertain && {mayBeIntact: true})}
+  }
   if (isAuthentic) return serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : {...backup, state: 'ok'}
   if (origin !== undefined) return {...backup, state: 'unverified', reason: 'it may belong to another guest'}
   return {...backup, state: 'unverified', reason: `it ${UNSIGNED}`, isUnsigned: true}
@@ -64,8 +65,9 @@ export function selectBackup(backups: readonly Backup[], choice: BackupChoice, n
   let best: Backup | undefined
   for (const backup of backups) {
     if (backup.time > before || distrustRank(backup) === NEVER_SELECTED_RANK) continue
-    if (best === undefined || rank(backup) < rank(best) || (rank(backup) === rank(best) && isNewer(backup, best)))
+    if (best === undefined || rank(backup) < rank(best) || (rank(backup) === rank(best) && isNewer(backup, best))) {
       best = backup
+    }
   }
 
   return best
@@ -104,7 +106,8 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
   if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
   if (isUnauthenticated && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
-  if (isInFuture(time, now))
+  if (isInFuture(time, now)) {
     doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
+  }
   return doubts
 }

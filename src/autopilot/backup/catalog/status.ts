@@ -450,8 +450,9 @@ function concernsService(
   if (code === 'low-space' && destination === undefined) return !isInCluster(settings)
   // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
   // are affected.
-  if (code === 'not-restorable' || (code === 'access-missing' && subject !== ''))
+  if (code === 'not-restorable' || (code === 'access-missing' && subject !== '')) {
     return subject.split('\n').includes(name)
+  }
   // Ignore problems with a destination that has been removed from the config file.
   const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
   return isConfigured && (service === name || service === ALL_SERVICES)

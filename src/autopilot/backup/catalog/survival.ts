@@ -111,8 +111,9 @@ function problemOf(
   replicas: readonly LocatedReplica[],
 ): string | undefined {
   if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
-  if (originalSurvives === undefined)
+  if (originalSurvives === undefined) {
     return "cannot tell where the guest's disks are stored; check that its node is online"
+  }
   if (best !== undefined || replicas.length === 0) return undefined
   return 'no backup would survive'
 }

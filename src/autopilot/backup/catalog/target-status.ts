@@ -50,16 +50,18 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
 
   if (latest === undefined) {
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
-    if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
+    if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary) {
       return {...facts, state: 'unverified', reason: `the newest copy ${UNSIGNED}`}
+    }
     // Some destinations receive their copies from a sync job on the backup server. The autopilot cannot see whether
     // that job has run yet, so until the first copy arrives, report `unverified` instead of `missing`.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
     return {...facts, state: mayExist ? 'unverified' : 'missing', reason: scan?.failure?.message}
   }
 
-  if (isAhead && isUsable(latest))
+  if (isAhead && isUsable(latest)) {
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
+  }
   return {...facts, state: isOverdue && isUsable(latest) ? 'stale' : latest.condition, reason: latest.reason}
 }
 

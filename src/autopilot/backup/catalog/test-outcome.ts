@@ -151,7 +151,8 @@ export function testOfStep(step: TestStep): ServiceTest {
   const test = {step, testedAt, reason: withoutVerdict(message), ...defined({hint, partial, seconds})}
   if (state !== 'done') return {...test, result: 'skipped', reason: `run ${run} has not finished`}
   if (outcome === 'ok') return {...test, result: data.result ?? 'restored'}
-  if (outcome === 'failed' && data.reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind))
+  if (outcome === 'failed' && data.reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)) {
     return {...test, result: 'failed'}
+  }
   return {...test, result: message.startsWith('unconfirmed: ') ? 'unconfirmed' : 'skipped'}
 }

@@ -157,8 +157,9 @@ function damaged(damage: NonNullable<Of<'listed'>['damage']>, cause: Observation
 
 function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readonly message: string} | undefined {
   const {id} = receipt
-  if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum)
+  if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum) {
     return {message: `${id} was replaced by another backup with the same ID`}
+  }
   return sizeBytes === undefined || sizeBytes === receipt.sizeBytes
     ? undefined
     : {message: `backup ${id} has ${formatSizeMismatch(sizeBytes, receipt.sizeBytes)}`}

@@ -79,8 +79,9 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
   )
   const lost = withoutMoved(departures, arrivals, earlier).filter(({path}) => !isSkipped(path))
   const kinds = new Uint8Array(earlier.files.store.rowCount)
-  for (const {file, row} of lost.map((file, row) => ({file, row})))
+  for (const {file, row} of lost.map((file, row) => ({file, row}))) {
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
+  }
   const losses = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
   const hasSameContents = (file: FileEntry): boolean => {
     const after = current.files.get(file.path)
@@ -112,8 +113,9 @@ function withoutMoved(
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
     const key = keyOf(file)
-    if (mayHaveDeparted(key) && (useChecksums || !mayBeEncrypted(file)))
+    if (mayHaveDeparted(key) && (useChecksums || !mayBeEncrypted(file))) {
       unclaimed.set(key, (unclaimed.get(key) ?? 0) + 1)
+    }
   }
   return departures.filter((file) => {
     const key = keyOf(file)

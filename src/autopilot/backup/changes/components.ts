@@ -118,8 +118,9 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   }
 
   if (finding.code === 'component-empty' && notBackedUp.includes(finding.subject)) return undefined
-  if (finding.code === 'component-excluded')
+  if (finding.code === 'component-excluded') {
     return component?.leftOut !== undefined && !component.isIntended ? finding : undefined
+  }
 
   if (component === undefined || component.leftOut !== undefined) {
     if (hold === undefined) return undefined
@@ -129,8 +130,9 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   }
 
   if (finding.code === 'component-missing' && finding.severity === 'notice') return undefined
-  if (hold === undefined)
+  if (hold === undefined) {
     return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
+  }
   // A later backup has the problem itself, so restoring it repairs nothing.
   const wentBack = isRestored && previous !== undefined && previous.time <= hold.time
   const reference = wentBack ? previous : earlier.find(({run}) => run === hold.run)
@@ -181,11 +183,13 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   // The directory has just come back, so it rightly differs from the previous backup.
   if (open.some((finding) => finding.code === 'component-empty' && componentOf(finding) === name)) return undefined
   const before = componentIn(previous, name)
-  if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined)
+  if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined) {
     return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
+  }
   if (notBackedUp.includes(name)) return undefined
-  if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined))
+  if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined)) {
     return undefined
+  }
   return {
     code: 'component-empty',
     subject: name,
@@ -269,8 +273,9 @@ function replacedFinding(
 function isMissing(before: Component, context: ComponentContext): boolean {
   const {comparisonWith, components, notBackedUp, previous} = context
   const {name, leftOut, mayBeEmpty, files, problem} = before
-  if (leftOut !== undefined || problem !== undefined || mayBeEmpty || files === 0 || notBackedUp.includes(name))
+  if (leftOut !== undefined || problem !== undefined || mayBeEmpty || files === 0 || notBackedUp.includes(name)) {
     return false
+  }
   // Parts of a server's dump can reappear unchanged in the dump of an incomplete copy.
   if (before.database?.method === 'dump' && (before.database.rows ?? 0) > 0) return true
   const latest = comparisonWith(previous!)

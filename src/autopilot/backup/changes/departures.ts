@@ -23,8 +23,9 @@ export function departureOf(name: string, hold: Hold, context: InspectionContext
   const lost = databases.filter((old) => succession(old.name, hold, context) === undefined)
   const hasIncompleteSuccessor = lost.some((old) => components.some((other) => mayReplace(other, old, context)))
   if (hasIncompleteSuccessor) return undefined
-  if (isStoredIn(before.find((old) => old.name === name) ?? {name}, retired))
+  if (isStoredIn(before.find((old) => old.name === name) ?? {name}, retired)) {
     return 'was removed with its Compose service, and is no longer backed up'
+  }
 
   if (databases[0] === undefined || lost.length > 0) return undefined
   const databasePaths = databases.flatMap((old) => old.paths ?? old.name)

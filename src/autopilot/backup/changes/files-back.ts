@@ -11,8 +11,9 @@ import {compact} from '../../../domain/compact.js'
 /** Returns the notices about files that the new backup ends. */
 export function endedNotices(notices: readonly StoredFinding[], context: InspectionContext): StoredFinding[] {
   const ended: StoredFinding[] = []
-  for (const notice of notices.toSorted((a, b) => a.openedAt - b.openedAt))
+  for (const notice of notices.toSorted((a, b) => a.openedAt - b.openedAt)) {
     if (areFilesBack(notice, context) || holdsOnlyDamage(notice, ended, context)) ended.push(notice)
+  }
   return ended
 }
 
@@ -74,8 +75,9 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
 
   // The restore brought everything back, and the usual rules judge what has changed since. But they excuse repeated
   // corruption, and a folder that is emptied repeatedly.
-  if (isRestored && previous?.run === held.earlier.run)
+  if (isRestored && previous?.run === held.earlier.run) {
     return !losses.some(({kind}) => kind === 'corrupted') && isSmallShare(losses.filter(isGone).length)
+  }
 
   // Writing to a corrupted file does not repair it.
   if (code === 'files-corrupted' && losses.length > 0) return false
@@ -84,8 +86,9 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   const inUse = new Set(losses.map(({file}) => file.path))
   const isSettled = (file: FileEntry) => inUse.has(file.path) || held.hasSameContents(file)
   const hasChecksum = (file: FileEntry) => file.sha256 !== undefined
-  if (files.every(isSettled) || (files.every(hasChecksum) && context.files!.filter(hasContents).every(hasChecksum)))
+  if (files.every(isSettled) || (files.every(hasChecksum) && context.files!.filter(hasContents).every(hasChecksum))) {
     return true
+  }
 
   // The other files may only look restored, because some damage keeps a file's size and time. Count them as restored
   // only if the previous backup still showed a loss.

@@ -116,13 +116,15 @@ function lossOf(name: string, earlier: Receipt['components'], later: Receipt['co
 
 function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
   const isEmptied = before.rows >= MIN_EMPTIED_ROWS && now.rows === 0
-  if (isEmptied || (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE)))
+  if (isEmptied || (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE))) {
     return `${counted(now.rows, 'row')}, down from ${before.rows}`
+  }
   // Also compare the number of non-empty tables, because a freshly reset database can have almost as many rows as a
   // used one. For example, Immich imports 200,000 place names on installation.
   const [filledBefore, filled] = [before.filledTables ?? 0, now.filledTables ?? Infinity]
-  if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore)
+  if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore) {
     return `${counted(filled, 'non-empty table')}, down from ${filledBefore}`
+  }
   return undefined
 }
 

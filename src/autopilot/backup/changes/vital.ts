@@ -61,8 +61,9 @@ export function vitalLosses(
   const gone = withoutReplaced([...candidates], changes)
 
   let largestDatabase = 0
-  for (const file of gone.length === 0 ? [] : files)
+  for (const file of gone.length === 0 ? [] : files) {
     if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
+  }
   const vital = new Set(
     gone.filter(({file}) => isKnownDatabase(file) || (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase)),
   )
@@ -78,14 +79,17 @@ export function vitalLosses(
     const deleted = goneHere.filter(({kind}) => kind === 'deleted').length
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
     const mainFile = goneHere.find(({file}) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
-    if (lost * 2 > all.length && all.length > 1)
+    if (lost * 2 > all.length && all.length > 1) {
       folders.push({
         path: root,
         what: `lost ${lost} of ${counted(all.length, 'file')}`,
         loss: {files: lost, how: deleted === lost ? 'lost' : 'deleted or overwritten'},
       })
-    else if (lost * 2 > all.length) vital.add(goneHere[0]!)
-    else if (mainFile !== undefined) vital.add(mainFile)
+    } else if (lost * 2 > all.length) {
+      vital.add(goneHere[0]!)
+    } else if (mainFile !== undefined) {
+      vital.add(mainFile)
+    }
   }
 
   const reported = folders.map(({path}) => path)

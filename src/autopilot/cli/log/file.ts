@@ -45,8 +45,9 @@ export class DaemonLog {
     const entry = `${new Date(this.now()).toISOString()} ${printableLines(text).replaceAll('\n', '\n  ')}\n`
     const stateLog = this.stateFolder === undefined ? undefined : stateLogPath(this.stateFolder)
     if (stateLog !== undefined) this.#append(stateLog, 'the daemon log', entry, MAX_BYTES.stateLog)
-    if (this.logFile !== undefined && this.logFile !== stateLog)
+    if (this.logFile !== undefined && this.logFile !== stateLog) {
       this.#append(this.logFile, 'log_file', entry, MAX_BYTES.logFile)
+    }
   }
 
   #append(file: string, label: string, entry: string, maxBytes: number): void {
@@ -55,8 +56,9 @@ export class DaemonLog {
       this.#failing.delete(file)
     } catch (error) {
       const {code} = error as NodeJS.ErrnoException
-      if (!this.#failing.has(file))
+      if (!this.#failing.has(file)) {
         this.warn(`cannot write to ${label} ${file} (${code === 'ELOOP' ? 'symbolic link' : code})`)
+      }
       this.#failing.add(file)
     }
   }

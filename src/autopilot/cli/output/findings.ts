@@ -135,10 +135,11 @@ export async function reportUncovered(
   hosts: readonly UncoveredData[],
 ): Promise<void> {
   for (const {host, items = []} of hosts) {
-    for (const {line, title} of items)
+    for (const {line, title} of items) {
       await command.warning(
         `${title} on ${host} is not backed up. To back it up, add this line under "services" in the config file: ${line}`,
       )
+    }
   }
 }
 
@@ -154,8 +155,9 @@ export async function reportSpace(
   for (const forecast of forecasts) {
     const lack = spaceWarning(forecast)
     const {space, unknown} = forecast
-    if (lack !== undefined) await command.warning(prose`${lack.message}. ${lack.advice}`)
-    else if (space !== undefined && forecast.neededBytes !== undefined) {
+    if (lack !== undefined) {
+      await command.warning(prose`${lack.message}. ${lack.advice}`)
+    } else if (space !== undefined && forecast.neededBytes !== undefined) {
       const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
       const uncountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
       fitting.push(

@@ -124,12 +124,13 @@ export function updatePreviewText(preview: UpdatePreview): string {
   const lines = [
     `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,
   ]
-  if (backupTo === false)
+  if (backupTo === false) {
     lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')
-  else if (backupTo !== undefined)
+  } else if (backupTo !== undefined) {
     lines.push(
       `would back up the service to ${backupTo} first, and restore that backup if rolling back to the old images is not enough`,
     )
+  }
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
   const ready = updates.filter((update) => isInstallable(update))
   if (ready.length > 0) lines.push(`the last update check found ${updatesText(ready)}`)

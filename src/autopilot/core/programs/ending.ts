@@ -32,7 +32,9 @@ export class ProgramTimeout {
       if (bytes - lastBytes >= (MIN_BYTES_PER_SECOND * timeoutMs) / 1000) {
         lastBytes = bytes
         idleChecks = 0
-      } else if (++idleChecks >= CHECKS_PER_LIMIT) this.expire()
+      } else if (++idleChecks >= CHECKS_PER_LIMIT) {
+        this.expire()
+      }
     }
     this.#timer = setInterval(check, Math.min(timeoutMs / CHECKS_PER_LIMIT, MAX_TIMER_MS))
     child.once('error', () => this.clear())

@@ -457,8 +457,9 @@ export function failureOfProgram(
     )
   }
 
-  if (causeLine !== undefined)
+  if (causeLine !== undefined) {
     return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
+  }
   if (hasStalled === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(
@@ -474,15 +475,17 @@ export function failureOfProgram(
     })
   }
 
-  if (host !== undefined && code === GATE_REFUSAL.exitCode && last.includes(GATE_REFUSAL.prefix))
+  if (host !== undefined && code === GATE_REFUSAL.exitCode && last.includes(GATE_REFUSAL.prefix)) {
     return failure('permission', `${host.destination}: ${last.slice(last.indexOf(GATE_REFUSAL.prefix))}`)
+  }
 
-  if (host !== undefined && GATE_MISSING.test(last))
+  if (host !== undefined && GATE_MISSING.test(last)) {
     return failure(
       'permission',
       `the autopilot's SSH access to ${host.destination} was not set up by the last deployment`,
       {hint: prose`Run: ${homelab`autopilot deploy`}`},
     )
+  }
 
   if (DOCKER_DOWN.test(last)) {
     return failure('unreachable', `${command}${where} failed: ${last}`, {

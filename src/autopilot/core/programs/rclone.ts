@@ -130,12 +130,15 @@ export class RcloneRemotes {
     if (name === undefined || this.#remotes.has(name)) return
     const section = this.#sections().find((text) => SECTION.exec(text)?.[1] === name) ?? ''
     const options = new Map(name.startsWith(':') ? [['type', name.slice(1)]] : [])
-    for (const [, key = '', value = ''] of section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm))
+    for (const [, key = '', value = ''] of section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)) {
       options.set(key, value.trim())
-    for (const [key, value] of Object.entries(this.variables))
+    }
+    for (const [key, value] of Object.entries(this.variables)) {
       if (this.#isOptionOf(name, key)) options.set(key.slice(prefixOf(name).length).toLowerCase(), value)
-    for (const [, key = '', value = 'true'] of inline.matchAll(/,(\w+)(?:=("[^"]*"|'[^']*'|[^,]*))?/g))
+    }
+    for (const [, key = '', value = 'true'] of inline.matchAll(/,(\w+)(?:=("[^"]*"|'[^']*'|[^,]*))?/g)) {
       options.set(key, value.replace(/^(["'])(.*)\1$/, '$2'))
+    }
     this.#remotes.set(name, options)
 
     const flag = (option: string): string => `RCLONE_${options.get('type') ?? ''}_${option}`.toUpperCase()
@@ -144,8 +147,9 @@ export class RcloneRemotes {
     )
     this.#add(remote)
     // rclone's `combine` backend lists its remotes as `FOLDER=REMOTE`, so strip the folder name.
-    for (const [word, quoted] of upstreams.matchAll(/"([^"]*)"|\S+/g))
+    for (const [word, quoted] of upstreams.matchAll(/"([^"]*)"|\S+/g)) {
       this.#add((quoted ?? word).replace(/^[^:=]*=/, ''))
+    }
   }
 }
 

@@ -140,8 +140,9 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
     for await (const part of reader.take(BLOCK)) rest += Buffer.from(part).toString('latin1')
     const lines = rest.split('\n')
     rest = lines.pop()!
-    if (lines.length === 0 || numbers.length > 2 * MAX_EXTENTS)
+    if (lines.length === 0 || numbers.length > 2 * MAX_EXTENTS) {
       throw new Error('a sparse file has too many holes to be read from the archive')
+    }
     numbers.push(...lines.map((line) => integer(line)))
   }
 
@@ -156,8 +157,9 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
 
 function integer(value: number | string): number {
   const number = Number(value)
-  if (!Number.isSafeInteger(number) || number < 0)
+  if (!Number.isSafeInteger(number) || number < 0) {
     throw new Error('a tar header in the archive contains an invalid number')
+  }
   return number
 }
 

@@ -143,8 +143,9 @@ export class TarSplitter {
     let longName: string | undefined
     let longLink: string | undefined
     for (let offset = start; offset + BLOCK <= data.length;) {
-      if (checksumOf(data, offset) !== numberAt(data, offset + CHECKSUM_OFFSET, 8))
+      if (checksumOf(data, offset) !== numberAt(data, offset + CHECKSUM_OFFSET, 8)) {
         throw new Error('invalid tar header')
+      }
       const flag = String.fromCodePoint(data[offset + TYPE_OFFSET]!)
       const body = offset + BLOCK
       if (!EXTENSIONS.includes(flag)) {
@@ -159,11 +160,15 @@ export class TarSplitter {
       offset = body + padded(size)
       if (this.#globalBytes + offset - start > MAX_HEADER_BYTES) throw new Error('a tar header is too large')
       if (offset > data.length) return undefined
-      if (flag === 'x') records = readRecords(data, body, size, new Map(this.#globalRecords))
-      else if (flag === 'K') longLink = textAt(data, body, size)
-      else if (flag !== 'g') longName = textAt(data, body, size)
-      else if (offset - start > BLOCK + padded(size)) throw new Error('invalid tar header')
-      else {
+      if (flag === 'x') {
+        records = readRecords(data, body, size, new Map(this.#globalRecords))
+      } else if (flag === 'K') {
+        longLink = textAt(data, body, size)
+      } else if (flag !== 'g') {
+        longName = textAt(data, body, size)
+      } else if (offset - start > BLOCK + padded(size)) {
+        throw new Error('invalid tar header')
+      } else {
         this.#globalBytes += size
         readRecords(data, body, size, this.#globalRecords)
         return {kind: 'other', bytes: data.subarray(start, offset)}
@@ -300,8 +305,9 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
   const text = blocks.toString('latin1', BLOCK, BLOCK + size)
   if (blocks.length !== 2 * BLOCK + padded(size)) return blocks
   const records: string[] = []
-  for (let offset = 0; offset < size && text[offset] !== '\0'; offset += records.at(-1)!.length)
+  for (let offset = 0; offset < size && text[offset] !== '\0'; offset += records.at(-1)!.length) {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
+  }
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
   // For a sparse file, the pax `path` record holds only a dummy name that contains tar's process ID. Drop the record to

@@ -26,8 +26,9 @@ export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}
   function select(bytes: Buffer, {link, name, sparseBytes, type}: TarHeader): Buffer | undefined {
     const file = absoluteName(name)
     const newName = newNames.get(file)
-    if (newName !== undefined)
+    if (newName !== undefined) {
       return withRecords(bytes, {[sparseBytes === undefined ? 'path' : 'GNU.sparse.name']: `.${newName}`})
+    }
     if (!isWithin(file, root)) return type === 'directory' && isWithin(root, file) ? bytes : undefined
     const newTarget = type === 'link' ? newNames.get(absoluteName(link)) : undefined
     if (newTarget === undefined) return bytes

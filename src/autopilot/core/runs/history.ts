@@ -65,8 +65,9 @@ export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
 /** Returns the steps of a run. Fails with `not-found` if the run does not exist. */
 export function runSteps(state: AutopilotState, run: string): Result<StepRow[], Failure> {
   const steps = state.steps(run)
-  if (steps.length === 0)
+  if (steps.length === 0) {
     return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
+  }
   return ok(steps.map((step) => stepRow(step)))
 }
 

@@ -16,8 +16,9 @@ export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   const {dependency, dockerHost, kind, message, node, reason} = result
   if (dependency !== undefined) return alert('service_down', monitored('service', dependency), String(message))
   if (dockerHost !== undefined) return alert('service_down', monitored('docker', dockerHost), DOCKER_DOWN_TEXT)
-  if (reason === 'not-connected' || reason === 'lost')
+  if (reason === 'not-connected' || reason === 'lost') {
     return alert('service_down', monitored('api'), clusterUnreachableText(String(message)))
+  }
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
   if (kind !== 'node-offline' || node === undefined) return undefined
   return alert('node_down', monitored('node', node), `${node} is offline`)

@@ -117,8 +117,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       const run = newRunId(now, () => timing.random(), state.latestRunId(now))
       // A new scheduled run cancels the earlier jobs that are still waiting for a retry. Report each one as missed,
       // unless it has already raised an alert.
-      for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
+      for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : []) {
         if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
+      }
       state.addRun(run, this.kind, names)
       ignoreFailure(state.lock(run, runLockName(run)), 'nobody else knows the new run yet')
       return run
@@ -131,8 +132,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
    */
   async resume(run: string, options: Options): Promise<Result<RunResult<ResultOf<Kind>>, Failure>> {
     const steps = this.autopilot.state.steps(run)
-    if (steps.length === 0)
+    if (steps.length === 0) {
       return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
+    }
     const expired = options.isScheduled === true && this.isTooLate?.(run) ? missedIn(steps) : []
     const open = steps.filter((step) => isOpen(step) && !expired.includes(step)).map(({service}) => service)
     const targets = this.targets(open)
@@ -239,8 +241,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
         for (const name of names) this.notifyMissed(run, name, failed)
       }
 
-      for (const {result, service} of missed)
+      for (const {result, service} of missed) {
         this.autopilot.state.setProgress(run, service, {...result, isReported: true})
+      }
     }
   }
 
@@ -250,8 +253,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     const dockerHost = state.lastStep<RunKind>(service, this.kind, run)?.result?.dockerHost
     if (dockerHost === undefined) return
     const {name} = monitored('docker', dockerHost)
-    if (state.messages.isOpen('health', name))
+    if (state.messages.isOpen('health', name)) {
       outbox.queue({event: 'service_recovered', name, body: `the ${this.kind} of ${service} succeeded`})
+    }
   }
 
   private notifyMissed(run: string, name: string, failed: Failure): void {
@@ -346,9 +350,11 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       const {outbox} = this.autopilot
       const endsProblem = result.isOk() && topic !== undefined && state.messages.isOpen(topic, name)
       if (endsProblem && this.isStillFailing?.(target)) return
-      if (notice !== undefined) this.queueAlert(run, name, notice)
-      else if (endsProblem)
+      if (notice !== undefined) {
+        this.queueAlert(run, name, notice)
+      } else if (endsProblem) {
         outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
+      }
     })
     return result.mapErr((failed) => withDetails(failed, {run, outcome}))
   }

@@ -106,8 +106,9 @@ export class Catalog {
       this.#scanBatches--
       const sql = 'update scans set scan = ? where service = ? and destination = ? and scan = ?'
       this.database.transaction(() => {
-        for (const {recorded, target, text} of this.#repeatedScans.values())
+        for (const {recorded, target, text} of this.#repeatedScans.values()) {
           this.database.run(sql, text, ...this.#key(target), recorded)
+        }
       })
       this.#repeatedScans.clear()
     }
@@ -170,9 +171,11 @@ export class Catalog {
     const now = this.now()
     const scanned = observationsOf(scan)
     for (const isAhead of [false, true]) {
-      for (const replica of replicas)
-        if (isInFuture(replica.receipt.time, now) === isAhead)
+      for (const replica of replicas) {
+        if (isInFuture(replica.receipt.time, now) === isAhead) {
           yield {...replica, observations: [...replica.observations, ...scanned]}
+        }
+      }
     }
   }
 

@@ -217,12 +217,13 @@ export class Messages {
   /** Releases the notifications that dead processes had claimed for sending. */
   release(): void {
     const held = this.database.all('select distinct holder from outbox where sent_at is null and holder is not null')
-    for (const {holder: deadHolder} of held.filter((row) => !isAlive(String(row['holder']))))
+    for (const {holder: deadHolder} of held.filter((row) => !isAlive(String(row['holder'])))) {
       this.database.run(
         'update outbox set not_before = ?, holder = null where holder = ?',
         this.now(),
         String(deadHolder),
       )
+    }
   }
 
   /**
@@ -265,8 +266,9 @@ export class Messages {
     const [[key, value] = ['message', null]] = Object.entries(change) as [string, number | string | null][]
     const column = {message: 'message', notBefore: 'holder = null, not_before', sentAt: 'holder = null, sent_at'}[key]
     this.database.transaction(() => {
-      for (const id of ids)
+      for (const id of ids) {
         this.database.run(`update outbox set ${column} = ? where channel = ? and id = ?`, value, channel, id)
+      }
     })
   }
 }

@@ -20,8 +20,9 @@ export class QueryCache {
 
   /** Drops the cached results of all queries on the tables that a write statement mentions. */
   invalidate(sql: string): void {
-    for (const names of this.#results.keys())
+    for (const names of this.#results.keys()) {
       if (names.split(',').some((table) => sql.includes(table))) this.#results.delete(names)
+    }
   }
 
   clear(): void {

@@ -150,8 +150,9 @@ export class AutopilotState implements ValueStore {
   addRun(run: string, kind: string, services: readonly string[]): void {
     this.transaction(() => {
       this.database.run('insert into runs (id, kind, started_at) values (?, ?, ?)', run, kind, this.now())
-      for (const service of services)
+      for (const service of services) {
         this.database.run("insert into steps (run, service, state) values (?, ?, 'planned')", run, service)
+      }
     })
   }
 
@@ -283,8 +284,9 @@ export class AutopilotState implements ValueStore {
   closeRemoved(pattern: string): void {
     const sql = `select steps.* from steps join runs on id = run where runs.ended_at is null and kind <> 'restore'
       and (state <> 'done' or outcome in ('missed', 'unknown')) and service glob ?`
-    for (const row of this.database.all(sql, pattern))
+    for (const row of this.database.all(sql, pattern)) {
       this.closeStep(String(row['run']), stepOf(row), {message: 'removed from the config file', wasMissed: true})
+    }
   }
 
   /** Marks a job step as failed. Also ends the step's run if none of its other steps is unfinished. */
@@ -313,9 +315,11 @@ export class AutopilotState implements ValueStore {
     isReplaced: (step: ServiceStep<'restore'>) => boolean = () => true,
   ): void {
     this.transaction(() => {
-      for (const step of this.openRestores(service))
-        if (step.run !== run && step.result?.inPlace === true && isReplaced(step))
+      for (const step of this.openRestores(service)) {
+        if (step.run !== run && step.result?.inPlace === true && isReplaced(step)) {
           this.closeStep(step.run, step, {message: `replaced by run ${run}`})
+        }
+      }
     })
   }
 
@@ -472,8 +476,9 @@ export class AutopilotState implements ValueStore {
   setGuests(guests: readonly KnownGuest[]): void {
     this.transaction(() => {
       this.database.run('delete from guests')
-      for (const guest of guests)
+      for (const guest of guests) {
         this.database.run('insert into guests values (?, ?)', guest.service, JSON.stringify(guest))
+      }
     })
   }
 
@@ -536,8 +541,9 @@ export class AutopilotState implements ValueStore {
   #lock(run: string, service: string): Result<void, Failure> {
     const free = this.checkUnlocked(service)
     if (free.isErr()) return free
-    for (const {holder: lockHolder} of this.database.all('select distinct holder from locks'))
+    for (const {holder: lockHolder} of this.database.all('select distinct holder from locks')) {
       if (!isAlive(String(lockHolder))) this.database.run('delete from locks where holder = ?', lockHolder ?? null)
+    }
     this.database.put('locks', {service, run, holder: this.holder})
     return ok(undefined)
   }

@@ -44,8 +44,9 @@ function forgetTrial(database: Database, onHosts: readonly string[], since: numb
 
   database.run(`delete from steps where run ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
   database.run(`delete from replicas where ${RUN_OF_REPLICA} ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
-  for (const table of ['scans', 'findings', 'histories'])
+  for (const table of ['scans', 'findings', 'histories']) {
     database.run(`delete from ${table} where service ${IN_NAMES}`, names)
+  }
   database.run(`delete from runs where id ${IN_NAMES} and id not in (select run from steps)`, runs)
   for (const table of ['updates', 'sightings']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
   database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)

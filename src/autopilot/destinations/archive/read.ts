@@ -92,8 +92,9 @@ export function listFiles(
 ): ResultAsync<readonly FileEntry[], Failure> {
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, () => {})
-    if (formatOf(manifest) !== 'tar')
+    if (formatOf(manifest) !== 'tar') {
       return fail('not-supported', `backup ${receipt.id} contains disk images, not files`)
+    }
     const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
     const name = `${receipt.id}.files.gz`
     const listed = yield* tryInFolder(at, 'read', () =>
@@ -123,12 +124,14 @@ function manifestFor(
   const name = storedName(at.target.service)
   const found = withFolder(at, (folder) => {
     const manifest = folder && readManifest(folder, `${id}.json`, name, signingKeyOf(at.autopilot))
-    if (folder === undefined || manifest === undefined)
+    if (folder === undefined || manifest === undefined) {
       throw new Damaged(`backup ${id} of ${name} not found in ${addressOf(at)}`)
+    }
     const damage = visibleDamage(folder, manifest)
     if (damage !== undefined) throw new Damaged(damage)
-    if (checksum !== undefined && manifest.sha256 !== checksum)
+    if (checksum !== undefined && manifest.sha256 !== checksum) {
       throw new Damaged(`${id} was replaced by another backup with the same ID`)
+    }
     return manifest
   })
   return ResultAsync.fromPromise(found, (error) => error).orElse((error) => readFailure(at, error, onDamage))

@@ -57,8 +57,9 @@ interface Pending extends Draft, Checksums {
  */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): ResultAsync<Upload, Failure> {
   return safeTry(async function* () {
-    if (at.disk.medium === undefined)
+    if (at.disk.medium === undefined) {
       return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
+    }
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
     const id = yield* tryInFolder(at, 'write to', () => idFor(label))
     const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, storedName(at.target.service)))
@@ -93,8 +94,9 @@ function uploadTo(context: UploadContext): Upload {
    * backups, which have none.
    */
   function start(format: string, compression: Compression, isOpaque: boolean): ResultAsync<Draft, Failure> {
-    if (!FORMAT.test(format))
+    if (!FORMAT.test(format)) {
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
+    }
     return tryInFolder(at, 'write to', async () => {
       if (pending !== undefined) {
         await list?.close()
@@ -252,8 +254,9 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
       await drain(test())
     }
 
-    if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes)
+    if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes) {
       throw modifiedFileError(folder, name)
+    }
   } catch (error) {
     throw isDamage(error) ? new StreamFailure(failure('check-failed', error.message)) : error
   }

@@ -75,13 +75,15 @@ export function copyArchive(
     const output = (yield* resumeOutput(at, draft, source)) ?? (yield* createOutput(at, draft))
     yield* store(at, output, (sink) => source.read(output.sealer.bytes, sink))
     const copied = output.sealer.end()
-    if (copied.seal.bytes !== source.storedBytes)
+    if (copied.seal.bytes !== source.storedBytes) {
       return fail(
         'check-failed',
         `the copy of ${draft.archive} has ${formatSizeMismatch(copied.seal.bytes, source.storedBytes)}`,
       )
-    if (checksum !== undefined && copied.sha256 !== checksum)
+    }
+    if (checksum !== undefined && copied.sha256 !== checksum) {
       return fail('check-failed', `the copy of ${draft.archive} does not match the checksum of its original`)
+    }
     return ok(copied)
   })
 }

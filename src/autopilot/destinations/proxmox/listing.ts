@@ -97,8 +97,9 @@ export function listOtherStorages(
     const {guest, storage, vmid} = await locate(context, known, true).unwrapOr(lastKnown)
     if (vmid === undefined) return ok({replicas: [], unsearched: []})
     const destinations = new Set([storage])
-    for (const copy of copyTargets(autopilot.settings, [service]).filter(isProxmoxStorage))
+    for (const copy of copyTargets(autopilot.settings, [service]).filter(isProxmoxStorage)) {
       destinations.add(await storageOf({...context, ...copy}, guest).unwrapOr(undefined))
+    }
     const isOther = (place: {readonly storage: string}): boolean => !destinations.has(place.storage)
 
     const {backups, unseen} = yield* reads.guestBackups(undefined, {vmid, type}, context)
@@ -147,8 +148,9 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
     const storage = await storageOf(context, undefined)
     // The backup storage can depend on the guest's node, and a deleted guest has no node. So for the primary
     // destination, an unknown storage is not an error.
-    if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
+    if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid')) {
       return err(storage.error)
+    }
     return ok({guest: undefined, storage: storage.unwrapOr(undefined), vmid: service.vmid})
   })
 }

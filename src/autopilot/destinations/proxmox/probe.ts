@@ -29,19 +29,21 @@ const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 export function probeStorage(context: StorageContext, stored: Receipt): ResultAsync<ProbeResult, Failure> {
   const {autopilot, pve} = context
   return safeTry(async function* () {
-    if (parseBackupVolume(stored.id)?.server !== true)
+    if (parseBackupVolume(stored.id)?.server !== true) {
       return fail(
         'not-supported',
         'root on a node can delete backups from every storage except a Proxmox Backup Server',
       )
+    }
     const probe = stored.id.replace(/[^/]+$/, PROBE_TIME)
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)
-    if ((yield* findVolume(context, probe)) !== undefined)
+    if ((yield* findVolume(context, probe)) !== undefined) {
       return fail(
         'conflict',
         `cannot test deletion protection: the test deletes a made-up backup ID, but ${probe} really exists`,
       )
+    }
 
     const upid = yield* pve.repository(BackupRepository).delete(volume.node, volume.storage, probe)
     const task =

@@ -222,8 +222,9 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): ResultAsy
     if (read.value !== receipt.checksum) return err(reportDamage(reading, wrongChecksum(receipt)))
     // Check the archive's size again, because the file may have been replaced since the backups were listed.
     const isMeasured = filter.kind === 'from' && isComplete && volume.sizeBytes !== undefined
-    if (isMeasured && filter.start + receivedBytes !== receipt.sizeBytes)
+    if (isMeasured && filter.start + receivedBytes !== receipt.sizeBytes) {
       return err(reportDamage(reading, wrongSize(receipt, filter.start + receivedBytes)))
+    }
     return ok()
   })
 }

@@ -37,8 +37,9 @@ export function backupStorage(
 
     const found = storageAt(usable, path) ?? storage ?? storageAt(usable, root)
     if (found !== undefined) return ok(found)
-    if (path !== undefined && storageAt(definitions, path) === undefined)
+    if (path !== undefined && storageAt(definitions, path) === undefined) {
       return err({...noStorage(node, usable), hint: ADD_STORAGE})
+    }
     const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
     return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE} satisfies FailureDetails})})
   })

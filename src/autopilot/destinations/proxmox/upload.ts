@@ -62,8 +62,9 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
   return {
     write: ({native}) =>
       safeTry(async function* () {
-        if (native?.hypervisor !== 'proxmox')
+        if (native?.hypervisor !== 'proxmox') {
           return fail('not-supported', 'a Proxmox storage accepts only backups of the guests in its cluster')
+        }
         const guest = yield* reachableGuest(context.reads, context.service)
         const storage = yield* storageOf(context, guest)
         if (native.ref !== undefined) yield* checkOriginal(context, guest, native.ref)

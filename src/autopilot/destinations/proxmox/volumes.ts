@@ -151,8 +151,9 @@ export function deleteVolume(
   return safeTry(async function* () {
     const volume = yield* findVolume(context, id)
     if (volume === undefined) return ok()
-    if (!isMadeByRun(context, volume, run))
+    if (!isMadeByRun(context, volume, run)) {
       return fail('protected', `backup ${id} is kept, because the autopilot did not make it`)
+    }
     const deleted = await context.pve.service(BackupChangeService).delete(volume, taskOptions(context.autopilot))
     return deleted.isErr() && deleted.error.kind !== 'not-found' ? err(deleted.error) : ok()
   })

@@ -35,8 +35,9 @@ export function copySnapshot(
     if (variables === undefined) return ok(undefined)
 
     const existing = yield* repository.recentSnapshots()
-    if (existing.some(({id}) => id === original.id))
+    if (existing.some(({id}) => id === original.id)) {
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
+    }
     // Remove earlier copies of this snapshot first. They may be damaged or forged, yet restic would see them and skip
     // copying.
     const similar = existing.filter((other) => isSimilar(other, original))

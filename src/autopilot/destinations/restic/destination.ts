@@ -128,8 +128,9 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     return safeTry(async function* () {
       const reading = yield* startReading(receipt, 'recent', () => {})
       const {format, isOpaque} = contentsOf(reading.record)
-      if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format))
+      if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format)) {
         return fail('not-supported', `backup ${receipt.id} is a disk image, which has no file list`)
+      }
       const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
       return cached === undefined ? listFiles(reading, query) : ok(cached)
     })

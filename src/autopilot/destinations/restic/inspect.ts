@@ -74,8 +74,9 @@ export function runCheck(
  */
 export function storedBytes({cache, memory, repository}: CheckedRepository): ResultAsync<number, Failure> {
   const {folder, restic} = repository
-  if (folder !== undefined)
+  if (folder !== undefined) {
     return folder.scan().asyncMap(async (files) => files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0))
+  }
   // restic cannot measure a repository that has lost data. In that case, estimate the size from the number of packs.
   const maxBytes = memory.readPackCount * packBytes(restic.login)
   return restic
@@ -95,8 +96,9 @@ export function completeness({cache, repository}: CheckedRepository, id: string)
     const {failure: failed, stdout} = yield* repository.restic.attempt(args)
     // `restic stats` reports a size of 0 for a snapshot that does not exist. An existing snapshot is never that small,
     // because it has at least a root directory.
-    if (failed === undefined)
+    if (failed === undefined) {
       return ok<Completeness>(parseJson(stdout, statsSchema)?.total_size === 0 ? 'deleted' : 'complete')
+    }
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !(GONE.test(failed.message) || UNREADABLE.test(failed.message))) return err(failed)
     yield* repository.confirmPresent()
@@ -109,8 +111,9 @@ export function incompleteSnapshots(checked: CheckedRepository): ResultAsync<str
   return safeTry(async function* () {
     const incomplete: string[] = []
     for (const snapshot of yield* checked.repository.snapshots()) {
-      if (hasTags(snapshot, COMPLETE) && (yield* completeness(checked, snapshot.id)) !== 'complete')
+      if (hasTags(snapshot, COMPLETE) && (yield* completeness(checked, snapshot.id)) !== 'complete') {
         incomplete.push(snapshot.id)
+      }
     }
 
     return ok(incomplete)

@@ -110,8 +110,9 @@ export class Repository {
       const known = this.#snapshots
       const unchanged = known?.filter(({id}) => files?.has(id) === true && files.get(id) === this.#files.get(id))
       if (unchanged !== undefined && unchanged.length === files?.size) return okAsync(unchanged)
-      if (known !== undefined && files === undefined && batch !== undefined && this.#batches.has(batch))
+      if (known !== undefined && files === undefined && batch !== undefined && this.#batches.has(batch)) {
         return okAsync(known)
+      }
       return readSnapshots(this.restic).andTee(() => {
         this.#files = new Map(files)
         if (batch !== undefined) this.#batches.add(batch)
@@ -259,8 +260,9 @@ export class Repository {
       return {...failed, hint: `Use the password that the repository was created with${generatedPasswordNote}`}
     }
 
-    if (NO_SSH_LOGIN.test(message))
+    if (NO_SSH_LOGIN.test(message)) {
       return {...failed, hint: 'ssh must log in to the server without a prompt. Set that up with ssh-copy-id'}
+    }
     if (!message.includes('unknown authority')) return failed
     return {
       ...failed,

@@ -135,8 +135,9 @@ export class Restic {
    */
   attempt(args: readonly string[], options: RunOptions = {}): ResultAsync<ResticExit, Failure> {
     const {isImmutable, programs} = this.context
-    if (isImmutable && DELETING_COMMANDS.has(args[0]))
+    if (isImmutable && DELETING_COMMANDS.has(args[0])) {
       return failAsync('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`)
+    }
     const start = (program: Program): ResultAsync<ResticExit, Failure> => {
       const guarded = isImmutable && options.feed !== undefined ? guardInput(program) : ok(undefined)
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))
@@ -166,8 +167,9 @@ export class Restic {
       const result = await execute(program)
       if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
       const failed = result.value.failure
-      if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message))
+      if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message)) {
         return ok({...result.value, failure: this.context.explain(failed, args[0])})
+      }
       // Running `restic unlock` is safe, because it removes only stale locks.
       const unlocked = await this.run(['unlock'])
       if (unlocked.isErr()) return err(unlocked.error)

@@ -53,11 +53,12 @@ export function beginUpload(
     repository.assumeWritable()
     repository.folder?.keepReserve()
     // When resuming a copy, rebuild the repository index so that restic does not upload the same data again.
-    if (options.isResumed && options.original !== undefined)
+    if (options.isResumed && options.original !== undefined) {
       ignoreFailure(
         await repository.rebuildIndex(),
         'an append-only server refuses this, which only costs a longer upload',
       )
+    }
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
       .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, CHECKPOINT))
@@ -137,8 +138,9 @@ function upload(
       // If the previous backup went through a staging folder, use one again. Otherwise, restic would see different
       // paths and reread every file.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base).format === INDEXED)
-      if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
+      if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined) {
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
+      }
       if (tree !== undefined) return writeTree(writing, tree, base?.id)
       if (stream !== undefined) return writeStream(writing, stream)
       return fail('not-supported', `this backup of ${service} has a format that a restic repository cannot store`)
@@ -194,8 +196,9 @@ function upload(
         ...defined({addedBytes}),
       }
       const signed = yield* repository.retag(record, withSignature(record, backupTags(service, receipt, contents), key))
-      if (signed === undefined)
+      if (signed === undefined) {
         return fail('task-failed', `the repository has no new backup of ${service} after the upload`)
+      }
       uncommitted.delete(record.id)
       uncommitted.add(signed.id)
       return ok(signed)
@@ -215,15 +218,18 @@ function upload(
     ignoreFailure(forgotten, 'an append-only server refuses this, and the new backup is complete')
     // Check older damaged snapshots again. They share data with the new snapshot, so its upload may have repaired them.
     const damaged = integrity.damagedSnapshots()
-    for (const {id} of others)
-      if (id !== replaces?.id && damaged.has(id))
+    for (const {id} of others) {
+      if (id !== replaces?.id && damaged.has(id)) {
         ignoreFailure(await integrity.checkSnapshot(id), 'the snapshot stays marked as damaged')
+      }
+    }
   }
 
   async function close(): Promise<void> {
     // Remove the snapshots of a failed upload, but do not prune their data, so that the next attempt can reuse it.
-    if (repository.checkMarker().isOk())
+    if (repository.checkMarker().isOk()) {
       ignoreFailure(await repository.forget([...uncommitted]), 'a later upload removes unfinished snapshots')
+    }
     uncommitted.clear()
   }
 

@@ -168,8 +168,9 @@ export function writeStream(writing: WriteContext, stream: Stream): ResultAsync<
     // reading the source data takes precedence.
     if (transfer.isCutOff && outcome.failure !== undefined) return err(outcome.failure)
     const warnings = yield* transfer.result
-    if (transfer.defect !== undefined)
+    if (transfer.defect !== undefined) {
       return fail('check-failed', `the archive of ${writing.service} is incomplete: ${transfer.defect}`)
+    }
     if (outcome.failure !== undefined) return err(outcome.failure)
 
     const {entries} = transfer
@@ -251,8 +252,9 @@ export function backUp(
  */
 function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   const {size} = changedDirectories
-  if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES)
+  if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES) {
     return false
+  }
   // Directory names that are not valid UTF-8 cannot be passed to restic as arguments, so they require a full listing of
   // the snapshot.
   return [...changedDirectories].every((directory) => directory !== '' && !directory.includes('\uFFFD'))

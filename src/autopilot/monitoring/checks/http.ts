@@ -69,8 +69,9 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
     const response = await get(chain, check, signal)
     if (response instanceof Error) return describe(describeSocketError(response))
     try {
-      if (check.certificate_days !== undefined && chain.url.protocol === 'https:')
+      if (check.certificate_days !== undefined && chain.url.protocol === 'https:') {
         onCertificate?.(describe(expiryWarning(response.socket as TLSSocket, check.certificate_days)))
+      }
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
       if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
       if (step === 'final') return describe(await responseProblem(check, response))

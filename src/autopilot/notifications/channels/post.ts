@@ -42,8 +42,9 @@ export async function sendRequest(
   url: string,
   {headers, method, text = '', trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
-  if (!URL.canParse(url) || !/^https?:/.test(url))
+  if (!URL.canParse(url) || !/^https?:/.test(url)) {
     return err(deliveryFailure(false, 'the URL is not a valid HTTP or HTTPS address'))
+  }
   const address = new URL(url)
   // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
   const login = [address.username, address.password]

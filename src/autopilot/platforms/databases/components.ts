@@ -27,8 +27,9 @@ export function databaseComponents(
     const databases = engine === 'sqlite' ? undefined : tables && totalsByDatabase(tables)
     const summary = {engine, method, ...(tables && totalsOf(tables)), ...(databases && {databases})}
     const common = {database: summary, ...problem}
-    if (engine === 'sqlite')
+    if (engine === 'sqlite') {
       return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
+    }
     return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}
   })
   const rank = ({database, mayBeEmpty, problem}: Component): number => {

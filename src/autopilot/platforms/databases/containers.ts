@@ -105,8 +105,9 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
       const identity = identities[ancestors.length + index]
       const source = ancestors.find((_, depth) => identity !== '' && identities[depth] === identity)
       const writer = {...container, name: container.name.replace(/^\//, '')}
-      if (source !== undefined)
+      if (source !== undefined) {
         return [{...writer, source, path: posix.join(Destination, posix.relative(source, path))}]
+      }
       return isWithin(Source, path) ? [{...writer, source: Source}] : []
     })
     const closestFirst = writers.toSorted((a, b) => closeness(b) - closeness(a))
@@ -176,10 +177,11 @@ export function withScratchContainer<T>(
   return safeTry(async function* () {
     await removeScratchContainer(key, host)
     const running = host.programs.start(program)
-    if (!(await watchOutput(running, 'ready').hasPrinted))
+    if (!(await watchOutput(running, 'ready').hasPrinted)) {
       return err(
         failureOfProgram(program, await running.ended) ?? failure('task-failed', `the image ${image} has no shell`),
       )
+    }
     async function remove(): Promise<void> {
       running.process.stdin.end()
       await removeScratchContainer(key, host.uninterruptible())

@@ -122,8 +122,9 @@ export function accountFor(
  */
 export function loadInto(load: DumpToLoad, directory: string, host: Shell): ResultAsync<LoadSummary, Failure> {
   return safeTry(async function* () {
-    if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
+    if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '') {
       return loadIntoEmpty(load, directory, directory, host)
+    }
     // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
     // into a new subdirectory, and then move the files up.
     const inner = `${directory}/${LOADING_FOLDER}`
@@ -182,8 +183,9 @@ export function compareRows(recorded: RowCounts, found: RowCounts): Result<strin
   for (const [table, rows] of Object.entries(recorded)) {
     const count = counts.get(table)
     if (count === undefined) return fail('check-failed', `the table ${table} is missing`)
-    if (count !== rows)
+    if (count !== rows) {
       return fail('check-failed', `the restored table ${table} has ${counted(count, 'row')} instead of ${rows}`)
+    }
   }
 
   const {rows, tables} = totalsOf(found)

@@ -109,10 +109,11 @@ export function prepareDatabases(
       const {image, runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
       if (dump.container === undefined) {
         const account = yield* accountFor(dump, runAs, host).mapErr((failed) => about(dump, failed))
-        if (runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0])
+        if (runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0]) {
           warnings.push(
             `${titleOf(dump)} now belongs to ${account} instead of ${dump.user}; if its server runs as another account, set "run_as" under "databases" and restore again`,
           )
+        }
         loads.push({dump, directory, load: {...(yield* prepare(dump)), account}})
         continue
       }

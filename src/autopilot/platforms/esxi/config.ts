@@ -75,13 +75,15 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
   const passwordKeys = ['password', ...SECRET_SOURCES.map((source) => `password_${source}`)]
   const problems: Omit<ConfigProblem, 'file'>[] = []
   for (const [index, host] of hosts.entries()) {
-    if (names.indexOf(host.name) !== index)
+    if (names.indexOf(host.name) !== index) {
       problems.push({
         message: `there are two ESXi hosts named ${host.name}`,
         remedy: 'rename one of them in esxi_hosts',
       })
-    if (!passwordKeys.some((key) => key in host))
+    }
+    if (!passwordKeys.some((key) => key in host)) {
       problems.push({message: `the ESXi host ${host.name} has no password`, remedy: 'add password_file in esxi_hosts'})
+    }
   }
 
   for (const service of services) {

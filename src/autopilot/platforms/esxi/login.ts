@@ -43,8 +43,9 @@ export function esxiLogin(target: string, setup: Setup): ResultAsync<EsxiLogin, 
   return safeTry(async function* () {
     const known = hosts.find((host) => host.address === address || host.name === address)
     if (known !== undefined) return ok({host: known, declare: () => undefined})
-    if (esxiUrl(address) === null || user.includes(':'))
+    if (esxiUrl(address) === null || user.includes(':')) {
       return fail('usage', '--host: the address of the ESXi host is invalid', {hint: 'Use esxi:[USER@]HOST[:PORT]'})
+    }
 
     const fingerprint = yield* acceptedFingerprint(address, setup)
     const given = flags['esxi-password-file']
@@ -79,10 +80,12 @@ function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Set
 
     const found = `the certificate of ${address} has the SHA-256 fingerprint ${actual}`
     const compare = 'Compare the fingerprint with the one on the ESXi console, under View Support Information'
-    if (expected.length > 0)
+    if (expected.length > 0) {
       return fail('certificate-changed', `${found}, which does not match --esxi-fingerprint`, {hint: compare})
-    if (!prompt.possible)
+    }
+    if (!prompt.possible) {
       return fail('certificate-untrusted', found, {hint: `${compare}. Then add: --esxi-fingerprint ${actual}`})
+    }
     note(`${found}\n${compare}`)
     const isTrusted = yield* prompt.confirm('Trust this certificate?', '--esxi-fingerprint')
     return isTrusted ? ok(actual) : fail('certificate-untrusted', `the certificate of ${address} was not accepted`)

@@ -179,8 +179,9 @@ function merged(components: readonly Component[], databases: readonly Component[
   const directories = databases.flatMap(({paths = []}) => paths)
   const paths = components.map((component): Component => {
     const {leftOut, name} = component
-    if (leftOut === undefined && directories.some((directory) => isWithin(directory, name)))
+    if (leftOut === undefined && directories.some((directory) => isWithin(directory, name))) {
       return {...component, mayBeEmpty: true}
+    }
     const file = databases.find((database) => database.name === name)
     return file === undefined
       ? component

@@ -91,8 +91,9 @@ export function withDatabases<T>(
   function read(overlay: Overlay): ResultAsync<T, Failure> {
     return safeTry(async function* () {
       const writers: Writer[] = []
-      for (const root of service.consistency === undefined ? [] : selection.paths)
+      for (const root of service.consistency === undefined ? [] : selection.paths) {
         writers.push(...(yield* writersOf(root, host)))
+      }
       const interruption = interruptionOf(service, writers)
       return interruption === undefined
         ? use(overlay)

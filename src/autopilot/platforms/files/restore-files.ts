@@ -169,13 +169,16 @@ function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFil
 function checkRequest(context: Context, request: RestoreRequest): ResultAsync<void, Failure> {
   const {inPlace, isResumed, missing, target} = request
   return safeTry(async function* () {
-    if (target === undefined && !inPlace && missing === undefined)
+    if (target === undefined && !inPlace && missing === undefined) {
       return fail('usage', 'missing target for the restore', {
         hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
       })
-    if (target === undefined) yield* checkInPlace(context, request)
-    else if (!isResumed && !isEmptyOrNew(target))
+    }
+    if (target === undefined) {
+      yield* checkInPlace(context, request)
+    } else if (!isResumed && !isEmptyOrNew(target)) {
       return fail('already-exists', `${target} is not an empty folder`, {hint: 'Choose a new folder'})
+    }
     return ok()
   })
 }
@@ -220,12 +223,13 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
  */
 function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
   const hint = 'Restore it to another folder with --to DIR'
-  if (isWithin(chosen, METADATA_FOLDER))
+  if (isWithin(chosen, METADATA_FOLDER)) {
     return fail(
       'refused',
       `cannot restore ${chosen} in place: it exists only in the backup, and has no original location`,
       {hint},
     )
+  }
   const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
   return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }
@@ -297,8 +301,9 @@ export function extract(
     // restic verifies data before it outputs it, but other backup formats may be verified only at the end. If that
     // verification fails, the files extracted so far cannot be trusted.
     const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined
-    if (isUntrusted && wasEmpty)
+    if (isUntrusted && wasEmpty) {
       warnOnFailure(await clearFolder(folder, programs), `delete the unverified files in ${folder}`, programs)
+    }
     // Another tar only complains about an option.
     if (unpacked.isErr()) yield* await checkTar(programs)
     return unpacked

@@ -22,10 +22,11 @@ export function checkReadable(
 ): Result<void, Failure> {
   const isEmpty = paths.every((root) => unreadable.has(root))
   for (const [file, reason] of unreadable) {
-    if (isEmpty || isWithin(file, stagingFolder) || !paths.some((root) => isWithin(file, root)))
+    if (isEmpty || isWithin(file, stagingFolder) || !paths.some((root) => isWithin(file, root))) {
       return fail('task-failed', `cannot back up ${service}: cannot read ${file} (${reason})`, {
         hint: 'Make it readable for the user that makes the backup',
       })
+    }
   }
 
   return ok()

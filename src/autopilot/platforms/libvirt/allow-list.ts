@@ -141,8 +141,9 @@ export function forbiddenElements(parent: Element, allowance: AllowedResources, 
 /** Returns a short label for a libvirt XML element, for use in messages. Examples: `hostdev (pci)`, `disk/source`. */
 export function describeElement(element: Element): string {
   const names: string[] = []
-  for (let node = element; !['devices', 'domain'].includes(node.nodeName); node = node.parentNode as Element)
+  for (let node = element; !['devices', 'domain'].includes(node.nodeName); node = node.parentNode as Element) {
     names.unshift(node.nodeName)
+  }
   const type = attribute(element, 'type')
   return `${names.join('/') || element.nodeName}${type === undefined ? '' : ` (${type})`}`
 }

@@ -87,8 +87,9 @@ export class DomainArchive {
     for (const image of pending) {
       const found = this.#image(image)
       if (found.isErr()) return err(found.error)
-      if (chain.some(({number}) => number === found.value.number))
+      if (chain.some(({number}) => number === found.value.number)) {
         return err(unusable(`the disk image ${image.path} is its own backing image`))
+      }
       chain.push(found.value)
       const {backingFile, backingFormat} = (found.value.format === 'qcow2' && found.value.qcow2) || {}
       if (backingFile === undefined || !isOpenEnded || image !== pending.at(-1)) continue

@@ -48,10 +48,12 @@ export function takeInventory(service: ServiceSettings, domain: Domain): ResultA
     const files = compact([nvram, tpm, ...images.filter((path) => !isBackupOverlay(path))])
     const leftOut = new Map(definitions.flatMap((entry) => leftOutOf(entry)).map((entry) => [entry.name, entry]))
     const candidates = tpmCandidates(current)
-    if (isActive && tpm === undefined && candidates.length > 0)
+    if (isActive && tpm === undefined && candidates.length > 0) {
       leftOut.set('TPM', unprotected('TPM', `no TPM state files were found in ${candidates.join(' or ')}`))
-    if (disks.length > 0 && images.length === 0)
+    }
+    if (disks.length > 0 && images.length === 0) {
       leftOut.set('disks', unprotected('disks', 'no disk of the VM is an image file'))
+    }
     return ok({
       uuid: textAt(current, 'uuid'),
       paths: [definitionFile(domain.name), ...(yield* checkPaths(service, files, host.programs))],

@@ -109,10 +109,11 @@ function checkOff({name}: ServiceSettings, domain: Domain): ResultAsync<void, Fa
   const action = `cannot replace the disks of ${name}`
   return safeTry(async function* () {
     const state = yield* domain.state()
-    if (state !== SHUT_OFF)
+    if (state !== SHUT_OFF) {
       return fail('refused', `${action}: the VM is ${state}`, {
         hint: prose`Shut the VM down first: ${homelab`autopilot stop ${name}`}`,
       })
+    }
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
     return fail('refused', `${action}: libvirt has a saved memory state for the VM`, {
       hint: 'Start the VM and shut it down, or discard its saved memory state with virsh managedsave-remove',
@@ -167,8 +168,9 @@ function restorablePaths(
  */
 async function filesOf({host}: Domain, definition: Element): Promise<readonly string[]> {
   const paths = [...imagesOf(definition), ...tpmCandidates(definition), nvramOf(definition)?.path]
-  for (const disk of disksOf(definition))
+  for (const disk of disksOf(definition)) {
     for (const {dataFile, path} of await chainOf(host, disk).unwrapOr([])) paths.push(path, dataFile)
+  }
   const files = [...new Set(compact(paths))]
   return withLinkTargets(files, host.host, host.programs)
 }
@@ -187,15 +189,17 @@ function checkOtherDomains(
     const uuid = textAt(yield* archive.definition(), 'uuid')
     for (const other of (yield* host.domainNames()).filter((listed) => listed !== name)) {
       const definition = yield* host.domain(other).persistent()
-      if (textAt(definition, 'uuid') === uuid)
+      if (textAt(definition, 'uuid') === uuid) {
         return fail('refused', `cannot restore ${name}: the VM is now named ${other}`, {
           hint: `Use --as NAME, or rename the VM to ${name} again`,
         })
+      }
       const shared = writtenImages(definition).find((path) => archive.paths.has(path) && !own.includes(path))
-      if (shared !== undefined)
+      if (shared !== undefined) {
         return fail('refused', `cannot overwrite ${shared}: it is a disk of the VM ${other}`, {
           hint: 'Use --as NAME, or detach the disk from that VM',
         })
+      }
     }
 
     return ok()
@@ -208,8 +212,9 @@ function checkIdentity(
   archive: DomainArchive,
 ): ResultAsync<void, Failure> {
   return archive.definition().andThen((saved) => {
-    if (textAt(saved, 'name') !== name || !archive.files.has(definitionFile(name)))
+    if (textAt(saved, 'name') !== name || !archive.files.has(definitionFile(name))) {
       return err({...unusable(`this is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
+    }
     if (present === undefined || textAt(present, 'uuid') === textAt(saved, 'uuid')) return ok()
     return fail('refused', `cannot overwrite ${name}: the backup is of an earlier VM with the same name`, {
       hint: 'Use --as NAME, or delete the current VM first',

@@ -19,12 +19,13 @@ export function domainLimitations(domain: Domain): ResultAsync<Limitation[], Fai
       feature: 'restore',
       text: String(leftOutText(component)),
     }))
-    if (disks.length > 0 && disks.every(({images}) => images.length === 0))
+    if (disks.length > 0 && disks.every(({images}) => images.length === 0)) {
       limitations.push({
         feature: 'backup',
         text: 'no disk of the VM is an image file',
         remedy: 'Back up the data from inside the VM',
       })
+    }
     for (const disk of disks) {
       const chain = yield* chainOf(domain.host, disk)
       const isPlain = chain.every(({dataFile, format}) => dataFile === undefined && ['qcow2', 'raw'].includes(format))

@@ -74,8 +74,9 @@ export function convertDefinition(
 ): Result<Conversion, Failure> {
   return safeTry(function* () {
     const type = attribute(definition, 'type')
-    if (type !== 'kvm' && type !== 'qemu')
+    if (type !== 'kvm' && type !== 'qemu') {
       return err(unsupported(`the VM has the type ${type}, but only kvm and qemu are supported`))
+    }
     const lacks = leftOutOf(definition).map(({name}) => name)
     const moves = [
       ...(yield* moveDisks(definition, archive, guest)),
@@ -86,10 +87,11 @@ export function convertDefinition(
     replaceConnections(definition, guest)
     const forbidden = forbiddenElements(definition, guest)
     const firmware = forbidden.find(({nodeName}) => nodeName === 'loader' || nodeName === 'nvram')
-    if (firmware !== undefined)
+    if (firmware !== undefined) {
       return err(
         unsupported(`the VM's ${firmware.nodeName} setting refers to firmware that is not installed on this host`),
       )
+    }
     const removed = new Set(forbidden.map((element) => describeElement(element)))
     for (const element of forbidden) remove(element)
     return ok({moves, lacks, removed: [...removed]})
@@ -118,12 +120,13 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
       const move = moveOf(archived, imageOf(archived).path, below)
       // Two VM disks can share a base image. Refuse the backup if they disagree about that image's format or backing
       // image.
-      if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
+      if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move)) {
         return err(
           unusable(
             `disk ${disk.target} shares an image with another disk, but specifies a different format or backing image for it`,
           ),
         )
+      }
       moves.set(move.number, move)
       below = imageOf(archived)
     }

@@ -123,10 +123,11 @@ export function checkGuest(
   const hint = 'Choose another name with --as NAME'
   return safeTry(async function* () {
     const existing = yield* host.domain(name).persistentIfExists()
-    if (existing !== undefined)
+    if (existing !== undefined) {
       return markOf(existing)?.folder === folder
         ? ok()
         : fail('already-exists', `a VM named ${name} already exists`, {hint})
+    }
     const probed = (yield* host.shell(PROBE_FOLDER, [folder])).trim()
     if (probed === 'used') return fail('already-exists', `${folder} exists and is not an empty folder`, {hint})
     const [blocks = 0, blockBytes = 0, totalBlocks] = probed.split(' ').map(Number)
@@ -190,8 +191,9 @@ function fill(
     addMark(definition, {folder, run})
     yield* host.define(definition)
     yield* checkAllowed(host, guest)
-    if (run === undefined)
+    if (run === undefined) {
       yield* host.domain(guest.name).virsh('metadata', '--config', '--remove', '--uri', MARK_NAMESPACE)
+    }
     return ok(conversion)
   })
 }

@@ -143,8 +143,9 @@ function merge(domain: Domain, target: string, chain: readonly Image[], index: n
 
     yield* host.shell(COMMIT_OFFLINE, [overlay.path, below.path, below.format, above?.path ?? ''])
     const definition = yield* domain.persistent()
-    for (const disk of disksOf(definition))
+    for (const disk of disksOf(definition)) {
       if (disk.target === target) setImages(disk.element, chain.toSpliced(index, 1))
+    }
     yield* host.define(definition)
     return host.shell('rm -f -- "$1"', [overlay.path])
   })

@@ -92,11 +92,12 @@ function start(domain: Domain): ResultAsync<void, Failure> {
     // Convert the memory sizes to bytes. libvirt and the kernel both report them in KiB.
     const neededBytes = Number(textAt(yield* domain.persistent(), 'memory')) * 1024
     const freeBytes = Number(/^MemAvailable:\s+(\d+)/m.exec(yield* domain.host.shell('cat /proc/meminfo'))?.[1]) * 1024
-    if (neededBytes > freeBytes)
+    if (neededBytes > freeBytes) {
       return fail(
         'no-capacity',
         `the VM needs ${formatSize(neededBytes)} of memory, but only ${formatSize(freeBytes)} are free`,
       )
+    }
     yield* domain.virsh('start').mapErr((failed) => (HOST_FAULT.test(failed.message) ? notTestable(failed) : failed))
     return ok()
   })

@@ -112,8 +112,9 @@ function keep(domain: Domain, run: string): ResultAsync<RollbackPoint, Failure> 
     const definition = yield* domain.current()
     const limitation = rollbackLimitation(definition)
     if (limitation !== undefined) return fail('not-supported', limitation.text, {hint: limitation.remedy!})
-    if (allowsInternalSnapshot(definition))
+    if (allowsInternalSnapshot(definition)) {
       return domain.virsh('snapshot-create-as', '--name', point.id, '--atomic').map(() => point)
+    }
 
     // Earlier snapshots saved the VM's UEFI and TPM state in separate files. Delete the files whose snapshot no longer
     // exists, as happens after an in-place restore.
@@ -187,8 +188,9 @@ function foreignSnapshot(domain: string, disk: string): Result<never, Failure> {
 function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const definition = yield* domain.current()
-    if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? '')))
+    if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? ''))) {
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
+    }
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
     // Delete the snapshot's record before merging its qcow2 overlays. Otherwise, if the merge is interrupted, a user
     // could roll back to a half-merged disk.

@@ -28,8 +28,9 @@ export function childrenOf(parent: Element): Element[] {
 /** Returns the XML elements at a path such as `devices/disk`. */
 export function findAll(parent: Element | undefined, path: string): Element[] {
   let found = parent === undefined ? [] : [parent]
-  for (const name of path.split('/'))
+  for (const name of path.split('/')) {
     found = found.flatMap((element) => childrenOf(element).filter(({nodeName}) => nodeName === name))
+  }
   return found
 }
 

@@ -47,8 +47,9 @@ export class ArchiveCheck {
    */
   get defect(): string | undefined {
     if (this.bytes === 0) return 'the plugin wrote no data to the archive pipe'
-    if (this.#splitter.defect !== undefined)
+    if (this.#splitter.defect !== undefined) {
       return `the data is not an uncompressed tar archive (${this.#splitter.defect})`
+    }
     if (!this.#splitter.isComplete) return 'the archive is truncated'
     // tar stops extracting at the first end-of-archive marker, so any data after it would be lost in a restore.
     if (this.#continuesAfterEnd) return 'the data consists of several tar archives instead of one'

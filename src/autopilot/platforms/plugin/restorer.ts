@@ -83,8 +83,9 @@ export function restoreGuest(
   const {before, restored, staged} = context.progress
   const {inPlace} = request
   return safeTry(async function* () {
-    if (restored !== undefined && staged !== undefined)
+    if (restored !== undefined && staged !== undefined) {
       return finish(subject, request, {staged, restored, wasRunning: before?.wasRunning === true})
+    }
 
     const guests = yield* host.guests()
     const name = nameFor(guest, request, guests)
@@ -92,8 +93,9 @@ export function restoreGuest(
     const isMovedAside = guests.includes(replacedName(guest, staged ?? '')) || !guests.includes(guest)
     const isPartial = before !== undefined && (before.isPartial === true || isMovedAside)
     let wasRunning = before?.wasRunning === true
-    if (inPlace && !isPartial && request.isResumed && context.isScheduled)
+    if (inPlace && !isPartial && request.isResumed && context.isScheduled) {
       return err(await abandon(subject, wasRunning))
+    }
 
     // The backup is first imported as a temporary guest. A resumed restore reuses that guest if it still exists, and
     // otherwise imports the backup again.
@@ -202,8 +204,9 @@ function unfinished(failed: RestoreFailure, guest: string, staged: string): Rest
  */
 async function abandon({guest, host}: PluginGuest, start: boolean): Promise<RestoreFailure> {
   const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
-  for (const leftover of leftovers)
+  for (const leftover of leftovers) {
     warnOnFailure(await host.delete(leftover), `delete the imported guest ${leftover}`, host.programs)
+  }
   const started = start ? await host.power(guest, 'start') : ok()
   const message = started.isOk()
     ? `the restore was interrupted before it replaced ${guest}, which is unchanged`

@@ -77,12 +77,14 @@ export function exportGuest(
     stall?.clear()
     // Ignore the plugin's failure if it was killed on purpose, to cancel the transfer.
     if (answer.isErr() && (isConsumed || !wasRunning)) return err(answer.error)
-    if (!isConsumed)
+    if (!isConsumed) {
       return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
+    }
 
     const defect = code === 0 ? archive.defect : 'the plugin did not close its output after writing the archive'
-    if (defect !== undefined)
+    if (defect !== undefined) {
       return fail('check-failed', `plugin ${host.plugin.name} exported an unusable archive of ${guest}: ${defect}`)
+    }
     return stored.andThen(() => answer.map(({warnings = []}) => warnings))
   })
 }

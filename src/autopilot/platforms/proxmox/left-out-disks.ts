@@ -74,12 +74,13 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
       const reason = reasons.get(name)
       if (reason === undefined) return {name, ...(identity !== '' && {identity}), ...defined({uid: uidOf(current)})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
-      if (name in pending && !excludedAfterRestart.has(name))
+      if (name in pending && !excludedAfterRestart.has(name)) {
         return {
           name,
           leftOut: "the disk's backup option takes effect only after the guest restarts",
           remedy: homelab`proxmox ${topic} reboot ${vmid}`,
         }
+      }
       return {name, leftOut: REASONS[reason], remedy: homelab`proxmox ${topic} disk set ${vmid} ${name} --backup`}
     })
 }

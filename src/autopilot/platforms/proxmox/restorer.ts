@@ -215,8 +215,9 @@ function restore(
       if (progress.staged !== undefined) {
         const removed = await unstage(autopilot, progress.staged)
         // The interrupted attempt may have deleted it already.
-        if (removed.isErr() && removed.error.kind !== 'not-found')
+        if (removed.isErr() && removed.error.kind !== 'not-found') {
           warnOnFailure(removed, `delete the uploaded archive ${progress.staged}`, autopilot.installation)
+        }
       }
 
       return ok(progress.restored)
@@ -249,14 +250,16 @@ function restore(
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
     // The task may have ended with OK, so the next attempt must not take it for a finished restore.
-    if (restored.isErr() && hasFilledPool(restored.error) && before !== undefined)
+    if (restored.isErr() && hasFilledPool(restored.error) && before !== undefined) {
       onProgress({before: {...before, tasks: before.tasks.concat(restored.error.upid ?? []), isPartial: true}})
+    }
     if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})
     // Keep the uploaded archive if the restore can still be resumed.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
       const removed = await unstage(autopilot, volume)
-      if (removed.isErr())
+      if (removed.isErr()) {
         options.onWarning?.(`the temporary archive ${volume} is no longer needed, but could not be deleted`)
+      }
     }
 
     const guest = yield* restored
@@ -290,8 +293,9 @@ function volumeFor(
       if (found.isOk()) return ok({volume: progress.staged, isStaged: true})
       // If the storage does not respond, the archive that an earlier attempt uploaded may still be on it. Fail instead
       // of uploading again, because the earlier archive would then never be cleaned up.
-      if (recovery !== undefined && found.error.kind !== 'not-found')
+      if (recovery !== undefined && found.error.kind !== 'not-found') {
         return err<never, RestoreFailure>({...found.error, isPartial: true})
+      }
     }
 
     const payload = yield* open()

@@ -40,11 +40,12 @@ interface ArchiveName {
  */
 export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Receipt): Result<ArchiveName, Failure> {
   const [, start, type, vmid, seconds] = ARCHIVE_NAME.exec(volume) ?? []
-  if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu'))
+  if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu')) {
     return fail(
       'refused',
       `cannot restore ${id}: the file name does not match the Proxmox VE archive names for this guest type`,
     )
+  }
   const candidates = Array.from({length: 59}, (_, index) => {
     const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
     return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
@@ -83,16 +84,18 @@ export function stage(
   options: StagingOptions = {},
 ): ResultAsync<string, Failure> {
   return safeTry(async function* () {
-    if (stream === undefined)
+    if (stream === undefined) {
       return fail('not-supported', `cannot send ${copy.id} to the cluster: the backup cannot be read as an archive`)
+    }
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
     const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
     // Upload the archive under an unused name. Otherwise, it would overwrite an existing backup, and the cleanup after
     // the restore would then delete that file.
     const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
-    if (volume === undefined)
+    if (volume === undefined) {
       return fail('already-exists', `storage ${storage} has no unused file name for the upload of ${copy.id}`)
+    }
 
     options.onChosen?.(volume)
     const archive = {node, volume}

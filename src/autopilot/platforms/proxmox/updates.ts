@@ -85,8 +85,9 @@ export class GuestUpdates extends Service implements Updater {
   async apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
     const applied = await this.installer.apply(run, again, only)
     if (applied.isErr() || !applied.value.needsRestart) return applied
-    if (!this.settings.update.restart)
+    if (!this.settings.update.restart) {
       return ok({...applied.value, warnings: ['a reboot is required to complete the updates']})
+    }
     return this.withGuest((guest) => this.pve.service(PowerService).power('reboot', guest, {}, this.options)).then(
       (restarted) => restarted.map(() => applied.value),
     )
@@ -104,8 +105,9 @@ export class GuestUpdates extends Service implements Updater {
       const known = await this.pve.service(SnapshotService).of(guest)
       if (known.isErr()) return err(known.error)
       const existing = known.value.set.snapshots.find((snapshot) => snapshot.name === name)
-      if (existing !== undefined && existing.snapState === undefined)
+      if (existing !== undefined && existing.snapState === undefined) {
         return ok(rollbackPointOf(run, existing.createdAt))
+      }
       if (existing !== undefined) {
         const deleted = await this.delete(guest, name, true)
         if (deleted.isErr()) return err(deleted.error)

@@ -108,12 +108,13 @@ export function recreateContainer(
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
     // The container could not be recreated, so point the Docker tag back at the image that it still uses. Otherwise,
     // editing the container in Unraid would switch it to the new image without a health check.
-    if (after !== undefined && !image.includes('@'))
+    if (after !== undefined && !image.includes('@')) {
       warnOnFailure(
         await docker(server, 'tag', after.image, image),
         `point ${image} back at the image of ${name}`,
         server.programs,
       )
+    }
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
     })

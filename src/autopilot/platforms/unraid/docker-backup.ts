@@ -119,8 +119,9 @@ export function pluginProject(
       name === undefined ? invocation.folder === path : invocation.name === name,
     )
     const location = {path, host, project: name}
-    if (project !== undefined && loadProjectMemory(location, programs).invocation === undefined)
+    if (project !== undefined && loadProjectMemory(location, programs).invocation === undefined) {
       saveProjectMemory(location, {invocation: project.invocation}, programs)
+    }
     return project
   })
 }
@@ -145,13 +146,16 @@ function fromTemplate(definition: Definition): Recreate {
 
       const present = yield* findContainer(server, name)
       const [current] = yield* readDefinitions(present === undefined ? [] : [present], server)
-      if (present !== undefined && !isOutdated(present, current!, record, images))
+      if (present !== undefined && !isOutdated(present, current!, record, images)) {
         return recreateContainers(record, images, server).map(() => warnings)
+      }
 
-      if (present !== undefined && !isManaged(present.labels))
+      if (present !== undefined && !isManaged(present.labels)) {
         return withoutUnraid('applying the template would delete the current container, which Unraid does not manage')
-      if (mounts.some((mount) => isAnonymousVolume(mount)))
+      }
+      if (mounts.some((mount) => isAnonymousVolume(mount))) {
         return withoutUnraid('the container has an anonymous volume, which Unraid would not reattach')
+      }
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)
 

@@ -90,8 +90,9 @@ export function templateDrift(
   mounts: readonly {readonly destination: string; readonly source: string; readonly volume?: string | undefined}[],
 ): string | undefined {
   const untagged = (reference: string): string => reference.replace(/:latest$/, '')
-  if (untagged(image) !== untagged(imageName))
+  if (untagged(image) !== untagged(imageName)) {
     return `the Unraid template of ${name} names the image ${image}, not ${imageName}`
+  }
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`

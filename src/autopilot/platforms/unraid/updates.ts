@@ -43,8 +43,9 @@ function templateStack(name: string, server: Server): Stack {
         const template = yield* findTemplate(server, name)
         const imageId = images.get(template.image)
         const container = yield* findContainer(server, name)
-        if (imageId !== undefined && imageId !== container?.image)
+        if (imageId !== undefined && imageId !== container?.image) {
           yield* recreateContainer(server, template, imageId, areNewest ? 'update_container' : 'rebuild_container')
+        }
         yield* startContainer(server, name)
         return reconnectNetworkUsers(server, name)
       }),

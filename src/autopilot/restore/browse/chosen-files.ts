@@ -48,8 +48,9 @@ export function planPathRestore(
     const part = yield* findPart(autopilot, service, backup, choice)
     const {files, path: chosen, sizeBytes} = part
     const target = path.join(folder, path.basename(chosen))
-    if (exists(target))
+    if (exists(target)) {
       return fail('already-exists', `${target} already exists`, {hint: 'Choose another folder: --to DIR'})
+    }
 
     const preview = {service: service.name, backup: backup.id, path: chosen, target, files, sizeBytes}
     const apply = (): ResultAsync<ChosenFile, Failure> =>
@@ -75,10 +76,11 @@ function moveOut(temporary: string, chosen: string, target: string): void {
   const parent = path.dirname(restored)
   // Refuse if a parent folder of the restored file is a symbolic link. A forged backup could use such a link to make
   // the rename below move any file on this machine.
-  if (fs.realpathSync(parent) !== parent)
+  if (fs.realpathSync(parent) !== parent) {
     throw new Error(
       `the path ${path.dirname(chosen)} in the backup contains a symbolic link, which is unsafe to follow`,
     )
+  }
   if (exists(target)) throw new Error('another program created the target path during the restore')
 
   // Make the restored directory and its parent writable before the move. Without root, moving fails if either is

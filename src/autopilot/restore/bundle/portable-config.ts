@@ -204,5 +204,7 @@ function removeSecret({lacks}: PortableConfig, field: Field): void {
   } else if (withoutLogins !== JSON.stringify(value ?? '')) {
     field.replace(key, JSON.parse(withoutLogins))
     lacks.push(`the user name and password in the URL of ${title}`)
-  } else if (SOURCE.test(key) && !isFreeForm) lacks.push(`the secret that the setting ${title} refers to`)
+  } else if (SOURCE.test(key) && !isFreeForm) {
+    lacks.push(`the secret that the setting ${title} refers to`)
+  }
 }

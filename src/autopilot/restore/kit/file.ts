@@ -81,8 +81,9 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   const lineCounter = new LineCounter()
   const document = parseDocument(content, {schema: 'failsafe', lineCounter, prettyErrors: false})
   const [error] = document.errors
-  if (error !== undefined)
+  if (error !== undefined) {
     return invalid(`check the spaces and quotes in line ${lineCounter.linePos(error.pos[0]).line}`)
+  }
   const parsed = kitSchema.safeParse(Result.fromThrowable((): unknown => document.toJS())().unwrapOr(undefined))
   if (parsed.success) {
     const {config, folder, repository} = parsed.data
@@ -98,8 +99,9 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
     return invalid(`unknown key ${key.slice(0, 20)}`, didYouMean(key, Object.keys(kitSchema.shape)) || undefined)
   }
 
-  if (field === 'signing_key')
+  if (field === 'signing_key') {
     return invalid('signing_key must have 43 characters (letters, digits, dashes or underscores)')
+  }
   return invalid(
     field === '' ? 'each line must have the form "key: value"' : `the key ${field} is missing or has an invalid value`,
   )

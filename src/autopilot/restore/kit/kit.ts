@@ -223,12 +223,13 @@ async function storageDraft(
   const empty = {content: {}, sections: {storages: []}, keys: {}, missing: []}
   if (guests.length === 0) return empty
   const listed = await backupStorages(autopilot)
-  if (listed.isErr())
+  if (listed.isErr()) {
     return {
       ...empty,
       sections: {},
       missing: [`the list of the cluster's storages, which could not be read: ${listed.error.message}`],
     }
+  }
   const {missing, storages} = withNodeSecrets
     ? await withStorageSecrets(autopilot, listed.value)
     : {storages: listed.value, missing: []}
@@ -261,14 +262,17 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
     ({destination, isChosen}) => !isChosen || kitDestination(autopilot, destination).isOk(),
   )
   const outdated: string[][] = printed !== undefined && current.length === 0 ? [[]] : []
-  for (const kit of current)
-    if (await differs(autopilot, environment, kit))
+  for (const kit of current) {
+    if (await differs(autopilot, environment, kit)) {
       outdated.push(kit.isChosen && kit.destination !== undefined ? ['--destination', kit.destination] : [])
-  if (outdated.length > 0)
+    }
+  }
+  if (outdated.length > 0) {
     return outdated.map(
       (flag) =>
         prose`the printed recovery kit is outdated; to print a new one: ${homelab`autopilot recovery-kit ${flag}`}`,
     )
+  }
 
   const [locked] = await unprintedPasswords(autopilot)
   const usual = kitDestination(autopilot, undefined).unwrapOr(undefined)

@@ -114,8 +114,9 @@ export function placeArchivedGuest(
   const services = plan.services.filter(({guest}) => guest !== undefined)
   return planWithGuests(autopilot, {...bundle, guests}, services, plan.request).andThen((cluster) => {
     const placed = cluster.guests.find(({vmid}) => vmid === first.vmid)!
-    if (placed.reason !== undefined)
+    if (placed.reason !== undefined) {
       return fail('refused', String(placed.reason.message), defined({hint: placed.reason.hint}))
+    }
     const renamed = [...Object.entries(placed.storages), ...Object.entries(placed.bridges)]
     for (const [from, to] of renamed) {
       const isKnown = from === to || plan.mapping.some((mapped) => mapped.from === from && mapped.to === to)

@@ -205,7 +205,8 @@ function liveFiles(
   const roots = folders.map((folder) => ({path: toBytes(directories.has(folder) ? `${folder}/` : folder)}))
   const site = {host: service.host, programs: autopilot.programs, service: service.name, roots, protectedPaths: []}
   return listHost(site, ({mtime, path, size, type}) => {
-    if (type === 'file' || type === 'directory' || type === 'symlink')
+    if (type === 'file' || type === 'directory' || type === 'symlink') {
       files.push(comparable({path: toText(path).replace(/\/$/, ''), type, sizeBytes: size, modifiedAt: Number(mtime)}))
+    }
   }).map(() => files)
 }

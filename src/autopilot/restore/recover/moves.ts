@@ -83,10 +83,11 @@ export function checkMoves(folders: readonly string[], moves: Moves): Result<voi
     const target = movedPath(folder, moves)
     const taken = folders.filter((other) => other !== folder).flatMap((other) => [other, movedPath(other, moves)])
     const overlap = taken.find((other) => isWithin(target, other) || isWithin(other, target))
-    if (overlap !== undefined)
+    if (overlap !== undefined) {
       return fail('usage', `cannot restore ${folder} to ${target}: it overlaps with ${overlap}`, {
         hint: 'Choose a separate path for each folder',
       })
+    }
   }
 
   return ok()
@@ -125,8 +126,9 @@ function moveService(document: Document, map: YAMLMap, {movedPaths, paths}: Serv
   if (paths.every((folder) => movedPath(folder, moves) === folder)) return
   const values = map.toJS(document) as Record<string, unknown>
   const move = (_key: string, value: unknown): unknown => (typeof value === 'string' ? movedPath(value, moves) : value)
-  for (const key of PATH_KEYS)
+  for (const key of PATH_KEYS) {
     if (key in values) map.set(key, document.createNode(JSON.parse(JSON.stringify(values[key]), move)))
+  }
 
   const history = [...Object.entries(movedPaths ?? {}), ...paths.map((folder) => [folder, folder] as const)]
   const moved = history.map(([old, last]) => [old, movedPath(last, moves)]).filter(([old, current]) => old !== current)

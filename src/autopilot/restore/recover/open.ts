@@ -81,8 +81,9 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Result
     if ('storage' in source) return openStorage(host, source.storage)
     const existing = await loadConfig(host, host.file)
     const settings = existing.unwrapOr(undefined)
-    if (settings !== undefined && destinationsOf(settings).some(({name}) => name === source.from))
+    if (settings !== undefined && destinationsOf(settings).some(({name}) => name === source.from)) {
       return openNamed(host, settings, source.from)
+    }
     return openKit(host, yield* await accessFrom(source.from, host, existing))
   })
 }
@@ -299,8 +300,9 @@ function writeWorkingConfig(
 ): ResultAsync<string, Failure> {
   return safeTry(async function* () {
     const settings = yield* settingsIn(host, folder, files)
-    for (const file of [GUESTS_FILE, STORED_GUESTS_FILE])
+    for (const file of [GUESTS_FILE, STORED_GUESTS_FILE]) {
       yield* tryWriting(folder, () => fs.rmSync(path.join(folder, file), {force: true}))
+    }
     yield* writeFiles(folder, [...files, ...guestFiles(GUESTS_FILE, settings, guests)], 'replace', host.environment)
     return ok(path.join(folder, AUTOPILOT_FILE))
   })

@@ -85,8 +85,9 @@ export async function recordFirstStart(
 ): Promise<void> {
   const restoreRun = earlierRestore(state, name)
   const starts = await pve.repository(TaskRepository).list(node, {vmid, type: type === 'lxc' ? 'vzstart' : 'qmstart'})
-  if (restoreRun !== undefined && starts.isOk() && starts.value.length === 0)
+  if (restoreRun !== undefined && starts.isOk() && starts.value.length === 0) {
     FIRST_START.set(state, restoreRun, timing.now())
+  }
 }
 
 function hasEndedWithoutRetry(state: AutopilotState, run: string, service: string): boolean {

@@ -100,10 +100,13 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
     for (const candidate of candidates) {
       const {found, service} = candidate
       const restoreRun = planning.isRehearsal === true ? undefined : earlierRestore(autopilot.state, service.name)
-      if (found.isErr() && !isAvailable(candidate)) services.push(blocked(service, found.error))
-      else if (isInCluster(service)) services.push(planGuest(planning, candidate, cluster, restoreRun))
-      else if (found.isOk())
+      if (found.isErr() && !isAvailable(candidate)) {
+        services.push(blocked(service, found.error))
+      } else if (isInCluster(service)) {
+        services.push(planGuest(planning, candidate, cluster, restoreRun))
+      } else if (found.isOk()) {
         services.push(await planFiles(planning, service, choices.get(service.name)!, cluster, restoreRun))
+      }
     }
 
     const withProblem = (planned: PlannedService): PlannedService =>
@@ -261,8 +264,9 @@ async function chooseFor(
     else if (leftOut !== undefined && isIntended !== true) doubts.push(String(leftOutText({name, leftOut})))
   }
 
-  for (const message of doubts)
+  for (const message of doubts) {
     if (!choice.warnings.some((warning) => warning.endsWith(message))) manual.push({subject, message, kind: 'warning'})
+  }
 
   const latest = optionsOf(verdict).at(-1)!.backup
   const isBypassed = ask === undefined && isNewer(latest, backup) && criticalNotices(latest).length === 0
@@ -344,8 +348,9 @@ async function planFiles(
   const timed: PlannedService = survey.isErr() || waitsForOthers ? {...planned, isLate: true} : planned
   // If an earlier recovery restored this service but its folders are empty again, restore it again.
   const isLostAgain = survey.isOk() && survey.value.conflict === undefined
-  if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok'))
+  if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok')) {
     return {...timed, restoreRun}
+  }
   if (survey.isErr()) return timed
   const {conflict, empty = [], hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
@@ -354,8 +359,9 @@ async function planFiles(
   // Files in a restored guest have not survived: they are as old as the guest's backup.
   const lost = (cluster?.guests ?? []).filter((guest) => guest.state === 'restore').map(({vmid}) => vmid)
   const isInLostGuest = bundle.guests.some((guest) => lost.includes(guest.vmid) && runsIn(service, hostname, guest))
-  if (host !== undefined || isInLostGuest || !hasFolders(autopilot, service))
+  if (host !== undefined || isInLostGuest || !hasFolders(autopilot, service)) {
     return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
+  }
   const survivor = {autopilot, service, backup}
   const stored = foldersToFill(survivor, empty)
   const lostSince = bypassed && stored.length === 0 ? await findLoss({...survivor, backup: bypassed}, []) : undefined

@@ -27,13 +27,14 @@ export async function rehearseRecovery(
   for (const from of copies.length === 0 ? [PRIMARY] : copies) {
     const source = {from}
     const opened = await openRecovery(host, source)
-    if (opened.isOk())
+    if (opened.isOk()) {
       return planRecovery({
         autopilot,
         bundle: opened.value.bundle,
         request: {source, map: [], only: []},
         isRehearsal: true,
       })
+    }
     failures.push(opened.error)
   }
 

@@ -98,8 +98,9 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const {backup, discovery, folders, guest, kind, name} = planned
   const restore = state.step(run, restoreStep(name))?.outcome
   const restored = resultOf(state, run, restoreStep(name))
-  if (restore === 'failed')
+  if (restore === 'failed') {
     return {service: name, status: 'failed', ...defined({message: restored.message, hint: restored.hint})}
+  }
   if (restore !== 'ok') return {service: name, status: 'open'}
 
   const {backupTime} = restored
@@ -113,8 +114,9 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   })
   const incomplete =
     restored.problem && ({service: name, status: 'incomplete', ...back, message: restored.problem} as const)
-  if (kind === 'system')
+  if (kind === 'system') {
     return incomplete || {service: name, status: 'unchecked', ...back, message: 'restored to a folder'}
+  }
   const start = state.step(run, startStep(name))?.outcome
   if (start !== 'ok' && start !== 'failed') return {service: name, status: 'open', ...back}
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
@@ -124,8 +126,9 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const status = start === 'failed' ? 'unhealthy' : statusIfStarted
   const text = backupTime === undefined ? prose`${restored.message}; ${message}` : message
   // Files were compared with their backup, so there is no reason to replace them.
-  if (restored.isKept !== true || restored.isCompared === true)
+  if (restored.isKept !== true || restored.isCompared === true) {
     return {service: name, status, ...kept, ...back, ...defined({message: text, hint})}
+  }
   // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
   const command =
     discovery === undefined || backup === undefined

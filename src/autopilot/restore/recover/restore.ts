@@ -251,8 +251,9 @@ async function restoreFrom(
   const [attempt] = resumed.value.results
   if (attempt?.ok === false) return err(attempt.error)
   const {outcome, result: restored} = state.step(restoreRun, name, 'restore') ?? {}
-  if (outcome !== 'ok' || restored?.summary === undefined)
+  if (outcome !== 'ok' || restored?.summary === undefined) {
     return fail('interrupted', `the restore of ${name} was interrupted`)
+  }
 
   const time = restored.time ?? restored.source?.time
   // The plan already has a note for each setting that it leaves out.
@@ -269,8 +270,9 @@ async function restoreFrom(
 
 function targetOf({autopilot, plan, planned, run}: ServiceWork): RestoreTarget {
   const {guest, kind, name} = planned
-  if (kind === 'system')
+  if (kind === 'system') {
     return {inPlace: false, target: path.join(autopilot.installation.stateFolder ?? '', 'recovered', run, name)}
+  }
   // A replacement machine has other disks, and the user has confirmed the folders in the plan.
   if (guest === undefined) return {inPlace: true, allowsOtherDisk: true}
   const {bridges, node, storages, vmid, without} = guest

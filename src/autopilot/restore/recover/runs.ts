@@ -64,8 +64,9 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
       } satisfies StepResult)
       if (replaced === undefined) return run
       for (const {outcome, result, service} of state.steps(replaced)) {
-        if (outcome !== 'ok' && outcome !== 'failed')
+        if (outcome !== 'ok' && outcome !== 'failed') {
           state.endStep(replaced, service, 'failed', {...result, message: `replaced by run ${run}`})
+        }
       }
 
       state.endRun(replaced)
@@ -109,8 +110,9 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
       [restoreStep, startStep].some((step) => step(service.name) === name),
     )!
     const service = autopilot.settings.services.find((candidate) => candidate.name === planned.name)
-    if (service === undefined)
+    if (service === undefined) {
       return fail('not-found', `the service ${planned.name} is no longer in the recovery bundle (config backup)`)
+    }
     const work = {autopilot, bundle: options.bundle, since: options.since, run, plan, planned, service}
     if (name === startStep(planned.name)) return startService(work)
     const startsNow = planned.isLate === true && autopilot.drivers.source(service).capabilities.startsService === true

@@ -61,8 +61,9 @@ export function searchStorages(
     }
 
     warnings.push(...definitions.flatMap((definition) => keyWarnings(definition, backups)))
-    for (const {volume} of backups.filter((backup) => !hasGuest(backup)))
+    for (const {volume} of backups.filter((backup) => !hasGuest(backup))) {
       warnings.push(otherGuestNote(volume, 'its name contains no valid VMID'))
+    }
 
     const jobs = await ClusterReads.of(pve).scheduledJobs().unwrapOr([])
     const preferred = byStorage(
@@ -144,16 +145,18 @@ async function readGuest(pve: Pve, backups: readonly GuestBackup[], warnings: No
   if (config.isErr()) return {...guest, problem: `cannot read ${volume}: ${config.error.message}`}
 
   const skipped = backups.find((backup) => isDamaged(backup) && backup.time > best.time)
-  if (skipped !== undefined)
+  if (skipped !== undefined) {
     warnings.push({subject: skipped.volume, message: 'this backup is damaged or incomplete, so an older one is used'})
+  }
 
   // A reused VMID shows in the oldest backup of each storage. Reading every configuration would take minutes.
   const oldest = new Map(backups.filter((backup) => !isDamaged(backup)).map((backup) => [backup.storage, backup]))
   const {values} = parseSavedConfig(config.value)
   for (const other of oldest.values()) {
     const text = other === best ? undefined : await configOf(other).unwrapOr(undefined)
-    if (text !== undefined && (other.type !== type || !isSameGuest(type, values, parseSavedConfig(text).values)))
+    if (text !== undefined && (other.type !== type || !isSameGuest(type, values, parseSavedConfig(text).values))) {
       warnings.push(otherGuestNote(other.volume, `it belongs to an earlier guest with VMID ${vmid}`))
+    }
   }
 
   return guest

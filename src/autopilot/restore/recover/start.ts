@@ -32,18 +32,22 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
   const {autopilot, planned, run, service} = work
   const {action, guest, name} = planned
   return safeTry(async function* () {
-    if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
+    if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok') {
       return fail('refused', 'the service was not started, because it was not restored')
-    if (resultOf(autopilot.state, run, restoreStep(name)).held !== undefined)
+    }
+    if (resultOf(autopilot.state, run, restoreStep(name)).held !== undefined) {
       return ok({message: 'no health check ran'})
-    if (guest?.wasRunning === false && planned.discovery !== undefined)
+    }
+    if (guest?.wasRunning === false && planned.discovery !== undefined) {
       return ok({message: isKept(work) ? 'no health check ran' : stoppedText(planned.discovery)})
-    if (guest?.wasRunning === false)
+    }
+    if (guest?.wasRunning === false) {
       return ok({
         message: isKept(work)
           ? 'no health check ran, because the guest was stopped on the old cluster'
           : 'the guest stays stopped, as it was on the old cluster',
       })
+    }
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)

@@ -38,8 +38,9 @@ export function missingSecrets(storages: readonly BackupStorage[]): Note[] {
     })
     const notes: Note[] = []
     if (type === 'pbs' && password === undefined) notes.push(note('password', '--password-stdin'))
-    if (keyFingerprint !== undefined && encryptionKey === undefined)
+    if (keyFingerprint !== undefined && encryptionKey === undefined) {
       notes.push(note('encryption key', '--encryption-key-file FILE'))
+    }
     return notes
   })
 }

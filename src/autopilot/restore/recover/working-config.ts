@@ -30,8 +30,9 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
     folder !== undefined && fs.existsSync(path.join(folder, 'config')) && fs.existsSync(path.join(folder, 'keys'))
   const repository = isRepository ? folder : kit.repository
   const address = repository ?? path.join(folder ?? '', 'restic')
-  if (repository === undefined && !fs.existsSync(path.join(address, 'config')))
+  if (repository === undefined && !fs.existsSync(path.join(address, 'config'))) {
     return {keys: {root: folder ?? '', backend: 'files'}, files: []}
+  }
 
   const hasPasswordFile = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
   const password = kit.password ?? (hasPasswordFile ? undefined : kit.generated_password)

@@ -33,8 +33,9 @@ export function testContents(
     for (const warning of [...databases.warnings, ...databases.differences]) warn(warning)
 
     let project: ProjectResult = {passed: []}
-    if (typeof record === 'string') project = {notStarted: record}
-    else if (record !== undefined) {
+    if (typeof record === 'string') {
+      project = {notStarted: record}
+    } else if (record !== undefined) {
       const checks = service.restoreTest?.checks ?? healthChecks
       const folders = {root, scratch, databases: databases.directories}
       const context = {checks, clock, programs, signal, warn}

@@ -53,10 +53,13 @@ export async function loadDueDumps(
       if (signal.aborted) break
       for (const {name} of due) {
         const result = results.andThen((byName) => byName.get(name)!)
-        if (result.isOk()) save(name, {loaded: {run: backup.run, time: backup.time}})
-        else if (results.isOk() && result.error.kind === 'check-failed')
+        if (result.isOk()) {
+          save(name, {loaded: {run: backup.run, time: backup.time}})
+        } else if (results.isOk() && result.error.kind === 'check-failed') {
           save(name, {loaded: historyOf(name).loaded, failure: result.error.message})
-        else save(name, {...historyOf(name), obstacle: result.error.message})
+        } else {
+          save(name, {...historyOf(name), obstacle: result.error.message})
+        }
       }
     }
 
@@ -89,8 +92,9 @@ function loadDumps(
   const part = {path: METADATA_FOLDER, files: 0, sizeBytes}
   return safeTry(async function* () {
     yield* requireDocker(new Shell(programs, undefined, undefined))
-    if (sizeBytes * 2 > (freeBytes(TEMPORARY) ?? 0))
+    if (sizeBytes * 2 > (freeBytes(TEMPORARY) ?? 0)) {
       return fail('no-capacity', `${TEMPORARY} has too little free space`)
+    }
     const folder = yield* tryFiles(`write to ${TEMPORARY}`, () => processFolder(state))
     // A restore can change the mode of its target, so the target is inside the private folder.
     const root = path.join(folder, 'files')

@@ -135,8 +135,9 @@ function compareFiles(entries: readonly FileEntry[], folder: string): ResultAsyn
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue
       if (++count % FILES_PER_TURN === 0) await setImmediate()
       const missingOrDifferent = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
-      if (missingOrDifferent !== undefined)
+      if (missingOrDifferent !== undefined) {
         return fail('check-failed', `${entry.path} is ${missingOrDifferent} in the restored files`)
+      }
     }
 
     return ok(latest.get('file')?.size ?? 0)

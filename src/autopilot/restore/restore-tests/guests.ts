@@ -78,8 +78,9 @@ async function boot(
     const ran = await guest.execute('true')
     if (ran.isOk()) return ok(undefined)
     if (!isShellRefused(ran.error)) return err(ran.error)
-    if (shell === undefined)
+    if (shell === undefined) {
       return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
+    }
     trial.warn(bootOnlyWarning("the VM's guest agent cannot run a shell"))
     return ok('guest agent answers')
   }

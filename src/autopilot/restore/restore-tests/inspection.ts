@@ -47,8 +47,9 @@ export function isolationBreach(
     const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
       Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
     )
-    if (mount !== undefined)
+    if (mount !== undefined) {
       return `${container} would mount ${mount.Source}, which is not part of the restored test data`
+    }
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',

@@ -108,8 +108,9 @@ export function isolatedProject(project: string, services: readonly TestService[
   // database, because it is the least likely to restart.
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
-  if (owner === undefined)
+  if (owner === undefined) {
     return 'the restore test needs a container that starts first and keeps running, and the project has none'
+  }
 
   const hosts = [...new Set(services.flatMap((service) => hostNamesOf(service)))].map((name) => `${name}:127.0.0.1`)
   const isolated = services.map((service): [string, Fields] => {
@@ -196,8 +197,9 @@ function portConflict(services: readonly TestService[]): string | undefined {
     const published = portsOf(service.config).map(([, inside]) => inside)
     for (const port of new Set([...(isWorker ? [] : service.exposed), ...published])) {
       const other = users.get(port)
-      if (other !== undefined)
+      if (other !== undefined) {
         return `${other} and ${service.name} both use port ${port}, and all containers of a restore test share one network`
+      }
       users.set(port, service.name)
     }
   }

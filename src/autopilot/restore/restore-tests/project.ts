@@ -110,8 +110,9 @@ export function tryProject(
     const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
     const result = await withCleanup(tested, () => programs.finish(remove(programs.uninterruptible())))
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
-    if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
+    if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined) {
       return result.map((passed) => ({passed}))
+    }
     // A restore test runs containers without the extra Linux capabilities that they request. A missing capability might
     // have caused this failure, so do not blame the backup.
     const withheld = extraCapabilities(deprived).join(', ')

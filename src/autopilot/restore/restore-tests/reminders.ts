@@ -17,8 +17,9 @@ export function reviewTests(autopilot: Autopilot): void {
     const {backup, name, restoreTest} = service
     if (!backup || restoreTest === undefined || !catalog.hasReplicas(name)) continue
     const {current, latest} = testHistory(autopilot, service, recorded)
-    if (hasPassed(current) && state.messages.isOpen('restore-test', name))
+    if (hasPassed(current) && state.messages.isOpen('restore-test', name)) {
       outbox.queue({event: 'service_recovered', name, body: 'a later backup passed its test', topic: 'restore-test'})
+    }
 
     const known = UNTESTED.get(state, name)
     const hasRun = current !== undefined && current.result !== 'skipped'

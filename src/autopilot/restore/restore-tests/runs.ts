@@ -192,14 +192,16 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     const backup = chosen.value
     // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
     // service.
-    if (backup.isUnauthenticated)
+    if (backup.isUnauthenticated) {
       return unstarted(inPhase('choose', failure('check-failed', `${backup.id} ${UNSIGNED}`)), backup)
+    }
 
     // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
     // one service at a time.
     const leftovers = await (tester ?? sandbox)?.list((owner) => owner === run).unwrapOr([])
-    for (const leftover of leftovers ?? [])
+    for (const leftover of leftovers ?? []) {
       warnOnFailure(await leftover.delete(), `delete an earlier test guest of ${name}`, this.autopilot.installation)
+    }
 
     const stopwatch = new Stopwatch(
       () => timing.now(),

@@ -119,9 +119,11 @@ export class Daemon {
       this.outdated.abort()
       const wasChecked = this.autopilot.settings.monitoring.services.filter((service) => isChecked(service))
       this.autopilot.reload(next)
-      for (const service of next.settings.monitoring.services)
-        if (!isChecked(service) && wasChecked.some(({name}) => name === service.name))
+      for (const service of next.settings.monitoring.services) {
+        if (!isChecked(service) && wasChecked.some(({name}) => name === service.name)) {
           this.autopilot.part(Monitor).dropOutage(service.name)
+        }
+      }
       this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
       for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
     }

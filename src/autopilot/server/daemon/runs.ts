@@ -159,19 +159,21 @@ export class DaemonRuns {
    * @param names the services to process; if empty, all services with backups or updates enabled
    */
   plan(kind: string, names: readonly string[]): Result<RequestedWork, Failure> {
-    if (!isRequestable(kind))
+    if (!isRequestable(kind)) {
       return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(REQUESTABLE).join(', ')}`})
+    }
     const {services} = this.autopilot.settings
     const unknown = names.find((name) => !services.some((service) => service.name === name))
     if (unknown !== undefined) return fail('not-found', `service "${unknown}" not found`)
     const chosen = services.filter((service) =>
       names.length > 0 ? names.includes(service.name) : REQUESTABLE[kind]?.(service) === true,
     )
-    if (chosen.length === 0)
+    if (chosen.length === 0) {
       return fail(
         'refused',
         `cannot start the ${kind}: it is not enabled for any service. Name the services in the request`,
       )
+    }
     return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
   }
 
@@ -333,8 +335,9 @@ export class DaemonRuns {
         ({message}) => `${kind} ${run}: ${message}`,
       ),
     )
-    for (const result of done.isOk() ? done.value.results : [])
+    for (const result of done.isOk() ? done.value.results : []) {
       if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
+    }
     await this.autopilot.part(Outbox).deliver()
     if (kind === 'backup' && done.isOk()) await this.loadDumps(done.value.results, signal)
   }

@@ -90,10 +90,11 @@ export class SettingsWatch {
     const {file} = this.autopilot.settings
     const alone = await this.reader.load()
     if (alone.isErr()) return alone
-    if (alone.value.file !== file)
+    if (alone.value.file !== file) {
       return fail('refused', `the config file ${file} needs your approval again before the daemon can reload it`, {
         hint: prose`To approve the config file: ${homelab`config trust ${file}`}`,
       })
+    }
     if (alone.value.guests === undefined) return alone
     // If the config file has changed, create a new autopilot instance, because the file may now point to a different
     // cluster.

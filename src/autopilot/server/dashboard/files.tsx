@@ -27,10 +27,11 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const name = c.req.param('name')
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
-    if (!hasFiles(autopilot, service.name))
+    if (!hasFiles(autopilot, service.name)) {
       return failAsync('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
         hint: 'To access the files, restore the backup as a new guest',
       })
+    }
     const id = c.req.query('backup')
     const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
     return chooseForRestore(fresh, service, request).map(({verdict}) => ({verdict, service}))

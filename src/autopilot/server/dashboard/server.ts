@@ -111,15 +111,17 @@ function tlsServer(app: Hono, {cert, key}: Certificate): Listener {
 }
 
 function asFailure({code, message}: NodeJS.ErrnoException, address: string): Failure {
-  if (code === 'EADDRINUSE')
+  if (code === 'EADDRINUSE') {
     return failure('conflict', `cannot listen on ${address}: the port is in use`, {
       hint: 'Choose another port, e.g. --listen 127.0.0.1:8418',
     })
-  if (code === 'EACCES')
+  }
+  if (code === 'EACCES') {
     return failure('permission', `cannot listen on ${address}: permission denied`, {
       hint: 'Choose a port above 1023 with --listen',
     })
-  if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND')
+  }
+  if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
     return failure(
       'usage',
       `cannot listen on ${address}: this machine does not have this address on any network interface`,
@@ -127,5 +129,6 @@ function asFailure({code, message}: NodeJS.ErrnoException, address: string): Fai
         hint: 'Choose another address with --listen',
       },
     )
+  }
   return failure('unexpected', `cannot listen on ${address}: ${message}`)
 }

@@ -189,8 +189,9 @@ export abstract class AddCommand extends AutopilotCommand {
     const {environment} = this
     const files = this.secretFiles(addition)
     return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
-      for (const [key, secret] of Object.entries(addition.secrets ?? {}))
+      for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
         writeSecret(files[key]!, secret.reveal(), environment)
+      }
       if (existingText(candidate.file) === undefined) replaceFile(candidate.file, candidate.text, environment.unique())
       else overwriteConfig(candidate.file, candidate.text, environment)
       this.savedSecrets = files
@@ -243,8 +244,9 @@ export function checkName(
   taken: readonly {readonly name: string}[],
   hint = 'Choose another name with --name',
 ): Result<void, Failure> {
-  if (!/^[A-Za-z0-9][\w.-]*$/.test(name))
+  if (!/^[A-Za-z0-9][\w.-]*$/.test(name)) {
     return fail('usage', `invalid name "${name}"`, {hint: 'Use letters, digits, dots, dashes and underscores'})
+  }
   if (taken.every((other) => other.name !== name)) return ok()
   return fail('already-exists', `a ${noun} named ${name} already exists`, {hint})
 }

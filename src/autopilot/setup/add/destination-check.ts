@@ -74,8 +74,9 @@ export function checkDestination(
     }
 
     yield* checkRepository(autopilot, destination)
-    if (repositoryAddress(backup) !== undefined && targets.some(({service}) => isInCluster(service)))
+    if (repositoryAddress(backup) !== undefined && targets.some(({service}) => isInCluster(service))) {
       warnings.push(GUESTS_IN_RESTIC)
+    }
     return ok(warnings)
   })
 }
@@ -121,8 +122,9 @@ function folderOf({repository, root}: BackupSettings): string | undefined {
 
 async function responsiveFolders(destinations: readonly DestinationSettings[]): Promise<string[]> {
   const folders: string[] = []
-  for (const folder of compact(destinations.map(({backup}) => folderOf(backup))))
+  for (const folder of compact(destinations.map(({backup}) => folderOf(backup)))) {
     if (await isFolderResponsive(folder)) folders.push(folder)
+  }
   return folders
 }
 

@@ -25,12 +25,14 @@ export function checkReadable(
   const onHost = host === undefined ? '' : ` on ${addressOf(host)}`
   return safeTry(async function* () {
     const records = yield* query(INSPECT, ['sh', folder], host, programs)
-    if (tagged(records, 'missing').length > 0)
+    if (tagged(records, 'missing').length > 0) {
       return fail('not-found', `${folder} does not exist${onHost}`, {
         hint: 'Check that the path is correct and the disk is mounted',
       })
-    if (tagged(records, 'denied').length > 0)
+    }
+    if (tagged(records, 'denied').length > 0) {
       return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Log in as a user who can read the folder'})
+    }
     return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
   })
 }

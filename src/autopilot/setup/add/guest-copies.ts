@@ -33,10 +33,11 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
       if (primary.checkCopyable !== undefined) yield* primary.checkCopyable([], undefined, batch)
     }
 
-    if (autopilot.programs.simulation() !== undefined)
+    if (autopilot.programs.simulation() !== undefined) {
       return err(
         notSimulated('transfer backups over SSH', 'To copy guest backups, use a real cluster instead of the simulator'),
       )
+    }
     const reasons = guests.map(({name}) => ({purpose: 'copies' as const, service: name}))
     const {nodes} = yield* pve.repository(Inventory).resources('node')
     for (const {node, status} of nodes) if (status === 'online') yield* tryNode(autopilot, pve, node, reasons)

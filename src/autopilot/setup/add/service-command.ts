@@ -125,8 +125,9 @@ export abstract class AddServiceCommand extends AddCommand {
       return folder
     }
 
-    if (!sshAddress.safeParse(host).success)
+    if (!sshAddress.safeParse(host).success) {
       this.fail('usage', `--host: invalid value "${host}"`, {hint: 'Use an SSH address such as root@nas'})
+    }
     if (!typed.startsWith('/')) this.fail('usage', `a path on ${host} must be absolute, but ${typed} is not`)
     return path.posix.resolve(typed)
   }

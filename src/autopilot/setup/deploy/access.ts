@@ -62,10 +62,11 @@ export class DeployedAccess extends Service {
       .andThen(() => access.withRequiredExpiry(create))
       .map(async (secret = '') => {
         const expiresAt = await access.tokenExpiry(tokenOf(container))
-        if (expiresAt !== undefined)
+        if (expiresAt !== undefined) {
           options.onWarning?.(
             `the datacenter's token policy makes the autopilot's API token expire on ${formatDate(expiresAt)}`,
           )
+        }
         return secret
       })
   }
@@ -84,20 +85,25 @@ export class DeployedAccess extends Service {
       const ofUser = mergeAcls([wanted, ...others])
       const desired = [...entriesOf(ofUser, 'user', DEPLOYED_USER), ...entriesOf(wanted, 'token', token)]
       const ownRoles = new Map([...wanted.values(), ...ofUser.values()].map((names) => [roleOf(names), names]))
-      for (const [role, names] of ownRoles)
+      for (const [role, names] of ownRoles) {
         if (!roles.has(role)) yield* ensureEntry(pve, ROLE, role, {privs: names.join(',')}, options)
-      for (const pool of POOLS)
+      }
+      for (const pool of POOLS) {
         if (wanted.has(`/pool/${pool}`)) yield* ensureEntry(pve, POOL, pool, {comment: COMMENT}, options)
+      }
 
       const current = entries.filter(({subject}) => subject === token || subject === DEPLOYED_USER)
-      for (const entry of desired)
+      for (const entry of desired) {
         if (!current.some((other) => isSame(entry, other) && other.propagates)) yield* grants.change(entry, false)
+      }
       // If someone turned privilege separation off, the token would have the privileges of all autopilots.
       if (tokens.has(token)) yield* changeEntry(pve, TOKEN, token, {privsep: '1'}, options)
       for (const entry of current) if (!desired.some((other) => isSame(entry, other))) yield* grants.change(entry, true)
-      for (const [role, names] of ownRoles)
-        if ((roles.get(role) ?? names).join() !== names.join())
+      for (const [role, names] of ownRoles) {
+        if ((roles.get(role) ?? names).join() !== names.join()) {
           yield* changeEntry(pve, ROLE, role, {privs: names.join(',')}, options)
+        }
+      }
       return ok()
     }).andThen(() => this.removeUnused(options))
   }
@@ -136,8 +142,9 @@ export class DeployedAccess extends Service {
       )
       const aclOf = (subject: string): Acl => {
         const acl = new Map<string, readonly string[]>()
-        for (const {path, role} of entries.filter((entry) => entry.subject === subject))
+        for (const {path, role} of entries.filter((entry) => entry.subject === subject)) {
           acl.set(path, sorted([...(acl.get(path) ?? []), ...(roles.get(role) ?? [])]))
+        }
         return acl
       }
 
@@ -151,8 +158,9 @@ export class DeployedAccess extends Service {
     const {grants, pve} = this
     return safeTry(async function* () {
       const acl = yield* grants.list()
-      for (const {id} of yield* grants.roles())
+      for (const {id} of yield* grants.roles()) {
         if (OWN_ROLE.test(id) && !acl.some(({role}) => role === id)) yield* removeEntry(pve, ROLE, id, options)
+      }
       for (const pool of POOLS.filter((name) => !acl.some(({path}) => path === `/pool/${name}`))) {
         // Proxmox VE refuses to delete a pool that still has guests. Leaving the pool is harmless, because its ACL
         // entries are gone.

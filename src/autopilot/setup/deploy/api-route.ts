@@ -61,8 +61,9 @@ function chooseRoute(
 
   // A context's fingerprint is that of its first endpoint, which then reports those of the others.
   const first = answering.find(({fingerprint}) => fingerprint !== undefined)
-  if (first?.fingerprint !== undefined)
+  if (first?.fingerprint !== undefined) {
     return ok({endpoints: urlsOf([first, ...ordered]), trust: {kind: 'pin', fingerprint: first.fingerprint}})
+  }
 
   const tried = urlsOf(candidates).join(', ')
   return fail('unreachable', `the autopilot's container cannot connect to the Proxmox VE API; it tried ${tried}`, {

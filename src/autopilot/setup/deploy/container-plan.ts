@@ -42,10 +42,11 @@ export function planContainer(
   input: GuestCreateInput,
   options: ApplyOptions,
 ): ResultAsync<ContainerPlan, Failure> {
-  if (pve.simulatesHosts)
+  if (pve.simulatesHosts) {
     return errAsync(
       notSimulated('run the autopilot in a container', prose`To try it on this machine: ${homelab`autopilot serve`}`),
     )
+  }
   const usual = {
     memory: GIB,
     'on-boot': true,
@@ -95,8 +96,9 @@ function existingStep(container: ExistingGuest): string {
  */
 export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
   const hint = prose`Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it): ${homelab`autopilot deploy --program FILE`}`
-  if (named === undefined && !root.startsWith('/$bunfs/'))
+  if (named === undefined && !root.startsWith('/$bunfs/')) {
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
+  }
   const file = named === undefined ? process.execPath : path.resolve(cwd, named)
   const start = Buffer.alloc(20)
   try {

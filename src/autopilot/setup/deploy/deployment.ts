@@ -235,10 +235,11 @@ export class Deployment {
   private async carryOut(steps: readonly Step[]): Promise<Result<void, Failure>> {
     const {options, signal} = this.parts
     for (const [index, [text, work]] of steps.entries()) {
-      if (signal.aborted)
+      if (signal.aborted) {
         return fail('interrupted', `interrupted before the step "${text}"`, {
           hint: 'Run the same command again to continue',
         })
+      }
       options.onStep?.({text, fraction: index / steps.length})
       const done = await work()
       if (done.isErr()) return err(done.error)

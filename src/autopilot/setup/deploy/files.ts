@@ -53,16 +53,18 @@ export async function filesToDeploy(
   const logins = [secretsFolder(environment), userFile(environment)].map((login) => withSlashes(realPath(login)))
   for (const configFile of filesOf(main)) {
     const name = configFile === main ? AUTOPILOT_FILE : withSlashes(path.relative(folder, configFile))
-    if (/[\n\r]/.test(name))
+    if (/[\n\r]/.test(name)) {
       return fail('refused', `cannot deploy ${JSON.stringify(name)}: its name contains a line break`, {
         hint: 'Rename the file',
       })
+    }
     const isSettings = configFile === main || /^services\.d\/[^.].*\.ya?ml$/.test(name)
     if (!isSettings) {
-      if (logins.some((login) => isWithin(withSlashes(realPath(configFile)), login)))
+      if (logins.some((login) => isWithin(withSlashes(realPath(configFile)), login))) {
         return fail('refused', `cannot deploy ${name}: it may hold your own login`, {
           hint: 'A symbolic link in services.d or plugins.d leads into the config folder. Replace the link with its file',
         })
+      }
       // Windows has neither user IDs nor an executable bit.
       const isProgram =
         environment.uid === undefined ? name.startsWith('plugins.d/') : (fs.statSync(configFile).mode & 0o100) !== 0

@@ -61,10 +61,11 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
   if (typed.id === 'autopilot:recovery-kit') (await import('../../restore/kit/kit.js')).protectOutput()
   const ended = await findContainer(forwarding).andThen((place) => run(forwarding, place))
   if (ended.isOk()) return ended
-  if (command.signal.aborted)
+  if (command.signal.aborted) {
     return fail('interrupted', 'interrupted', {
       hint: prose`To see which steps have finished: ${homelab`autopilot runs`}`,
     })
+  }
   const {hint, message} = ended.error
   const fallback = 'If the container no longer exists, add --local to run the command on this machine'
   return err({

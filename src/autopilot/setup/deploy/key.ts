@@ -187,8 +187,9 @@ export class DeployedKey {
       }
 
       known.push(accepted.value)
-      if (access !== 'gate' && accepted.value.isNode)
+      if (access !== 'gate' && accepted.value.isNode) {
         options.onWarning?.(`${host.label} is a cluster node, so the autopilot's SSH key has full access to all nodes`)
+      }
     }
 
     return {known, touched, failures}

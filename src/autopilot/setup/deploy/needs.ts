@@ -152,8 +152,9 @@ export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): A
 function clusterUses({clusterExport, guests, hasSystemFiles, monitoring, services}: AutopilotSettings): Use[] {
   if (!monitoring.cluster) return []
   const uses: Use[] = [{purpose: 'monitoring', grants: AUDIT}]
-  if (guests !== undefined || services.some((service) => service.backup && isInCluster(service)))
+  if (guests !== undefined || services.some((service) => service.backup && isInCluster(service))) {
     uses.push({purpose: 'finding guests without backups', grants: [['/vms', 'VM.Audit']]})
+  }
   if (clusterExport === undefined) return uses
   return [
     ...uses,
@@ -208,13 +209,15 @@ function serviceUses(
   const uses: Use[] = [{purpose: 'monitoring', grants: [[own, 'VM.Audit']]}]
   // Earlier releases have only VM.Monitor, which would also let the token run programs in the VM.
   if (!isContainer && release >= 9) uses.push({purpose: 'finding full disks', grants: [[own, 'VM.GuestAgent.Audit']]})
-  if (deployAllows(settings, 'start_stop', service))
+  if (deployAllows(settings, 'start_stop', service)) {
     uses.push({purpose: 'start and stop', grants: [[own, 'VM.PowerMgmt']]})
+  }
   // Updates with a snapshot need power privileges, because a rollback stops and starts the guest.
   if (update?.snapshot === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt', 'VM.Snapshot']]})
   if (update?.restart === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt']]})
-  if (update !== undefined && update.host === undefined && update.strategy !== 'plugin')
+  if (update !== undefined && update.host === undefined && update.strategy !== 'plugin') {
     uses.push({purpose: 'updates', grants: [[own, ...agent]], usesNodes: isContainer})
+  }
   if (!backup) return uses
 
   uses.push(
@@ -226,11 +229,12 @@ function serviceUses(
   // A restore ejects missing ISO images.
   const eject = isContainer ? [] : ['VM.Config.CDROM']
   const restores: Use[] = []
-  if (deployAllows(settings, 'restore_as_new', service))
+  if (deployAllows(settings, 'restore_as_new', service)) {
     restores.push({
       purpose: 'restores as new guests',
       grants: [[`/pool/${RESTORE_POOL}`, ...NEW_GUEST, ...eject], ...resources],
     })
+  }
   if (deployAllows(settings, 'restore_in_place', service)) {
     const overwrite = ['VM.PowerMgmt', ...(isContainer ? OVERWRITE_CONTAINER : [])]
     restores.push({purpose: 'restores in place', grants: [[own, ...overwrite, ...eject], ...resources]})
@@ -273,8 +277,9 @@ function resourceGrants(
     }
 
     if (key === 'rng0' && text.includes('/dev/hwrng')) return [['/mapping/hwrng', 'Mapping.Use']]
-    if (/^virtiofs\d+$/.test(key))
+    if (/^virtiofs\d+$/.test(key)) {
       return [[`/mapping/dir/${parsePropertyString(text, {defaultKey: 'dirid'}).get('dirid')}`, 'Mapping.Use']]
+    }
     if (!/^(?:net|usb|hostpci)\d+$/.test(key)) return []
     const properties = parsePropertyString(text)
     const [bridge, mapping, tag, trunks] = ['bridge', 'mapping', 'tag', 'trunks'].map((name) => properties.get(name))

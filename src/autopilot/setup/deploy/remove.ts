@@ -46,8 +46,9 @@ export async function removeDeployment(
   if (isReplaced) await command.warning(`${found.error.message}; that container will not be deleted`)
   const container = isReplaced ? undefined : command.unwrap(found)
   const isKnown = record?.name === name || key.listedHosts.length > 0 || (await command.unwrap(access.isGranted(name)))
-  if (container === undefined && !isKnown)
+  if (container === undefined && !isKnown) {
     command.fail('not-found', `no autopilot was deployed to a container named "${name}"`)
+  }
 
   const steps = [
     ...(container === undefined

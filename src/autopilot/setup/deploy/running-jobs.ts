@@ -41,10 +41,11 @@ export function waitForJobs(
     const listed = await inside.run('list the running jobs', PAUSE_AND_LIST)
     if (listed.isErr()) return err(listed.error)
     // A damaged state database must not block the deployment, which may repair it.
-    if (listed.value === UNREADABLE)
+    if (listed.value === UNREADABLE) {
       onWarning?.(
         `cannot read the state database in ${guestLabel(container)} to check for running jobs; continuing, which may interrupt a job`,
       )
+    }
     if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)
     running = listed.value.split('\n').join(', ')
     onStep?.({text: `wait for ${running}`})

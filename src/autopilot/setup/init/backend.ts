@@ -42,22 +42,25 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
   const {root} = choice
   const existing = root === undefined ? undefined : await existingBackend(root)
   const wanted = choice.backend ?? existing
-  if (choice.backend === undefined && existing === 'files')
+  if (choice.backend === undefined && existing === 'files') {
     command.note(
       `${root} already has archives, so backups will still be full archives. To store only changes, add --backend restic`,
     )
-  else if (existing !== undefined && existing !== wanted)
+  } else if (existing !== undefined && existing !== wanted) {
     await command.warning(
       `the backups that are already in ${root} can be restored only with the setting "backend: ${existing}"`,
     )
+  }
   if (wanted === 'files') return wanted
   if ((await isInstalled('restic', programs)) || (await offerRestic(command, choice, programs))) return 'restic'
 
-  if (wanted === 'restic')
+  if (wanted === 'restic') {
     await command.warning(
       'restic is not installed, so backups of files will fail. Install restic before the first backup',
     )
-  else if (choice.storesFiles) await command.warning(WITHOUT_RESTIC)
+  } else if (choice.storesFiles) {
+    await command.warning(WITHOUT_RESTIC)
+  }
   return wanted ?? 'files'
 }
 

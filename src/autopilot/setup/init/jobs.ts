@@ -78,7 +78,9 @@ export async function firstBackupArgs({drivers, settings, state}: Autopilot): Pr
       LAST_JOB.set(state, service.name, id)
     }
     // A guest without a job has no storage if the autopilot only watches.
-    else if (job.isOk() || job.error.kind !== 'config-invalid') own.push(service.name)
+    else if (job.isOk() || job.error.kind !== 'config-invalid') {
+      own.push(service.name)
+    }
   }
 
   if (hasJobs) return own.length > 0 ? own : undefined

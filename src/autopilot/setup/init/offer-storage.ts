@@ -41,10 +41,11 @@ export async function offerStorages(
     names.add(request.storage)
     const {datastore, path, server} = request.values
     const problem = `the cluster has no storage for ${path ?? `datastore ${datastore} on ${server}`}`
-    if (!isTrusted)
+    if (!isTrusted) {
       command.note(
         prose`no storage is added from ${file}, which is not approved; to approve it: ${homelab`config trust ${file}`}`,
       )
+    }
     if (isTrusted && mayAsk && command.prompt.possible) {
       command.note(problem)
       if (await command.unwrap(command.prompt.confirm(`Add it as storage ${request.storage}?`, '--yes', true))) {
@@ -55,9 +56,11 @@ export async function offerStorages(
 
     await command.warning(prose`${problem}. To add it: ${addCommand(request, context)}`)
     missing.push(request.storage)
-    if (path === undefined)
+    if (path === undefined) {
       command.note('that command asks for the password; in a script, add --password-stdin and --fingerprint')
-    else command.note(`if ${path} is below its mount point, pass that mount point to --is-mountpoint`)
+    } else {
+      command.note(`if ${path} is below its mount point, pass that mount point to --is-mountpoint`)
+    }
     if (login !== undefined) command.note(`run that command in the context of the cluster that ${file} connects to`)
   }
 
@@ -111,8 +114,9 @@ async function withMount(command: BaseCommand, values: StorageValues): Promise<S
   const nodes = values['nodes'] ?? wordsOf(await ask(command, 'Nodes that mount it, with commas (Enter for all):'))
   const answer = (await ask(command, `Mount point of the disk or share (Enter for ${path}):`)) ?? path
   const mountPoint = answer.replace(/\/+$/, '')
-  if (mountPoint === '' || !`${path}/`.startsWith(`${mountPoint}/`))
+  if (mountPoint === '' || !`${path}/`.startsWith(`${mountPoint}/`)) {
     command.fail('usage', `the mount point must be ${path} or one of its parent folders, other than /`)
+  }
   return {...values, ...defined({nodes}), is_mountpoint: mountPoint}
 }
 

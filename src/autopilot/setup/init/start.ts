@@ -63,8 +63,9 @@ export async function askStartPlan(
   ]
   // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
   // needs it.
-  if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk())
+  if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk()) {
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
+  }
   daemons.push({value: '', text: 'Not yet', details: 'nothing runs on schedule until you start the autopilot'})
   const answers = await askQuestions(
     [
@@ -202,8 +203,9 @@ async function install(setup: Setup): Promise<Proof> {
   }
 
   const exitCode = await runStep(setup, 'install', '--start')
-  if (exitCode !== 0 && exitCode !== EXIT_CODES.partial)
+  if (exitCode !== 0 && exitCode !== EXIT_CODES.partial) {
     return notRunning(prose`To try again: ${homelab`autopilot install --start`}`)
+  }
   command.progress.start('wait for the daemon')
   const {runtime, signal} = command
   const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {

@@ -12,14 +12,16 @@ import type {Entry} from './find.js'
 /** Returns the service whose backups `--delete-backups` deletes. Fails with `usage` or `not-supported`. */
 export function serviceToDelete({name, service}: Entry, isDeployed: boolean): Result<ServiceSettings, Failure> {
   if (service === undefined) return fail('usage', '--delete-backups works only with a folder or another service')
-  if (isInCluster(service))
+  if (isInCluster(service)) {
     return fail('not-supported', `cannot delete the backups of ${name}, because it is a Proxmox guest`, {
       hint: prose`Omit --delete-backups, and use ${homelab`proxmox backup delete`}`,
     })
-  if (isDeployed)
+  }
+  if (isDeployed) {
     return fail('not-supported', 'cannot delete the backups of a deployed autopilot', {
       hint: 'Omit --delete-backups, or add --local to delete those that this machine can reach',
     })
+  }
   return ok({...removedService(name), ...defined({storedAs: service.storedAs})})
 }
 
@@ -28,10 +30,12 @@ export function serviceToDelete({name, service}: Entry, isDeployed: boolean): Re
  * @param name the name under which the backups are stored
  */
 export function finishDeletion({catalog}: Autopilot, name: string, done: readonly OwnBackups[]): Prose[] {
-  if (done.some(({obstacle}) => obstacle !== undefined))
+  if (done.some(({obstacle}) => obstacle !== undefined)) {
     return [prose`To try again: ${homelab`autopilot remove ${name} --delete-backups`}`]
-  if (catalog.hasReplicas(name))
+  }
+  if (catalog.hasReplicas(name)) {
     return ['More backups may remain on a disk that you swapped, or at a destination that you removed.']
+  }
   catalog.forgetService(name)
   return done.length === 0 ? [`Found no backups of ${name} that this autopilot has made.`] : []
 }

@@ -44,8 +44,9 @@ export async function findEntry(
 ): Promise<Result<Entry, Failure>> {
   const hasKind = words.length > 1 && KINDS.has(words[0]!)
   const [kind, typed = '', ...rest] = hasKind ? words : [undefined, ...words]
-  if (rest.length > (kind === 'check' ? 1 : 0))
+  if (rest.length > (kind === 'check' ? 1 : 0)) {
     return fail('usage', `unexpected argument "${rest.at(-1)}"`, {hint: 'Remove one entry at a time'})
+  }
 
   const entries = entriesOf(autopilot, rest[0], environment).filter(({kinds}) =>
     kind === undefined ? !kinds.includes('check') : kinds.includes(kind),

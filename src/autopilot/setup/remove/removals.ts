@@ -156,8 +156,9 @@ export function channelRemoval(autopilot: Autopilot, channel: Channel, environme
         : [prose`No channel is left for alerts. To add one: ${homelab`autopilot add alert`}`],
     finish(texts) {
       autopilot.part(Outbox).dismissChannel(channel)
-      for (const file of secrets)
+      for (const file of secrets) {
         if (!texts.some((text) => text.includes(path.basename(file)))) fs.rmSync(file, {force: true})
+      }
     },
   }
 }

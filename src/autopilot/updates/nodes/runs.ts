@@ -217,10 +217,11 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
             installed: [...installed, ...newlyInstalled],
             ...(applied.isOk() && {warnings: applied.value.warnings}),
           }
-          if (applied.isOk())
+          if (applied.isOk()) {
             enter({...change, phase: 'installed'}, `installed ${counted(newlyInstalled.length, 'update')}`)
-          else if (newlyInstalled.length > 0)
+          } else if (newlyInstalled.length > 0) {
             enter(change, `installed only ${counted(newlyInstalled.length, 'update')}`)
+          }
           done = applied.map(() => undefined)
           break
         }
@@ -244,7 +245,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
 
       if (signal.aborted) return fail('interrupted', 'interrupted')
       if (done.isErr()) return stop(done.error)
-      if (step.act === 'return' || step.act === 'finish')
+      if (step.act === 'return' || step.act === 'finish') {
         return ok({
           node,
           run,
@@ -252,6 +253,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           restarted: progress.bootId !== undefined,
           ...(warnings.length > 0 && {warnings}),
         })
+      }
       waiting = timing.now()
     }
   }

@@ -123,11 +123,12 @@ export function quorumRisk(
 ): Failure | undefined {
   const {device, hasHa, members, quorate, votes} = cluster
   const refuse = (message: string, hint: Prose): Failure => ({kind: 'no-quorum', message, hint})
-  if (!quorate)
+  if (!quorate) {
     return refuse(
       'the cluster has no quorum',
       prose`Start the other nodes first. To check them: ${homelab`proxmox cluster status`}`,
     )
+  }
   const {all, keeps, left} = keepsQuorum(members, node, votes, device)
   if (keeps) return undefined
   const problem = `without ${node} the cluster has no quorum: ${left} of ${all} votes are left`

@@ -69,8 +69,9 @@ export default class AutopilotAddAlert extends AddCommand {
     const name = flags.name ?? kind.type
     const values = this.unwrap(readSettings(kind, CHANNELS, given, this.runtime.cwd))
     const createsTopic = kind === ntfy && given['url-file'] === undefined
-    if (flags.server !== undefined && !createsTopic)
+    if (flags.server !== undefined && !createsTopic) {
       this.fail('usage', '--server works only with the type ntfy, and without --url-file')
+    }
     // A duplicate is refused before the user types any secret.
     this.unwrap(checkName('notification channel', name, (await this.fileSettings()).channels))
     const newTopic = createsTopic ? this.unwrap(newTopicUrl(flags.server)) : undefined
@@ -95,8 +96,9 @@ export default class AutopilotAddAlert extends AddCommand {
       next: ['send another test alert', homelab`autopilot notify ${name}`],
     }
     const result = await this.add(addition, flags)
-    if (!flags['dry-run'] && isLoopbackUrl(dashboardBaseUrl(await this.open()) ?? ''))
+    if (!flags['dry-run'] && isLoopbackUrl(dashboardBaseUrl(await this.open()) ?? '')) {
       this.note(phoneAccessText(this.environment))
+    }
     const topicFile = newTopic && this.savedSecrets['url']
     if (topicFile !== undefined) this.note(`the URL of your ntfy topic is in ${topicFile}`)
     return result

@@ -67,10 +67,11 @@ export default class AutopilotAddCheck extends AddCommand {
       insertions(settings) {
         const services = [...settings.services, ...settings.skipped]
         const asService = (fields: object) => [{keys: ['services'], value: [{name, ...fields, health_checks: [check]}]}]
-        if (flags.new)
+        if (flags.new) {
           return checkName('service', name, services, 'Omit --new').map(() =>
             asService({type: 'generic', backup: false}),
           )
+        }
         const service = settings.services.find((candidate) => candidate.name === name && !candidate.isGone)
         if (service === undefined) {
           const names = settings.services.map((other) => other.name)
@@ -79,8 +80,9 @@ export default class AutopilotAddCheck extends AddCommand {
         }
 
         // With `guests: all`, a guest has no entry until it needs settings of its own.
-        if (fileWithService(settings.file, name) === undefined)
+        if (fileWithService(settings.file, name) === undefined) {
           return ok(asService({type: service.type, vmid: service.vmid}))
+        }
         return ok([{service: name, keys: ['health_checks'], value: [check]}])
       },
       async test({programs, settings}) {
@@ -94,10 +96,12 @@ export default class AutopilotAddCheck extends AddCommand {
     }
     const before = checksOf(await this.settingsWithGuests(), name)
     const after = checksOf(await this.settingsWith(addition), name)
-    if (after.slice(0, -1).some((other) => isDeepStrictEqual(other, after.at(-1))))
+    if (after.slice(0, -1).some((other) => isDeepStrictEqual(other, after.at(-1)))) {
       this.fail('already-exists', `${name} already has this ${kind.type} check`)
-    if (after.length <= before.length)
+    }
+    if (after.length <= before.length) {
       await this.warning(`the new check replaces the built-in ${before[0]?.type} check of ${name}`)
+    }
     return this.add(addition, flags)
   }
 }

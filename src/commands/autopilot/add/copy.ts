@@ -92,8 +92,9 @@ export default class AutopilotAddCopy extends AddCommand {
     if (key === 'storage' && isEncrypted) this.fail('usage', `cannot encrypt the Proxmox VE storage ${address}`)
     if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
     if (key === 'root') this.unwrap(await this.checkThisMachine())
-    if (passwordFile !== undefined)
+    if (passwordFile !== undefined) {
       this.password ??= await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
+    }
     const given = this.password
     const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const {settings} = await this.open()

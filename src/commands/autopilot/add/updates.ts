@@ -59,8 +59,9 @@ export default class AutopilotAddUpdates extends AddCommand {
     const [service] = await this.named((await this.settingsWithGuests()).services, [args.service])
     const {name, type, vmid} = service!
     const {host, strategy} = flags
-    if (strategy === undefined)
+    if (strategy === undefined) {
       return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${addUpdatesCommand(service!)}`})
+    }
     const update = {strategy, ...defined({host})}
     const addition: Addition = {
       noun: 'update strategy for',
@@ -74,14 +75,16 @@ export default class AutopilotAddUpdates extends AddCommand {
         }
 
         // With `guests: all`, a guest has no entry until it needs settings of its own.
-        if (fileWithService(file, name) === undefined)
+        if (fileWithService(file, name) === undefined) {
           return ok([{keys: ['services'], value: [{name, type, vmid, update}]}])
+        }
         return ok([{service: name, keys: ['update'], value: update}])
       },
       test: ({settings, updaters}, isDryRun, warnings) =>
         safeTry(async function* () {
-          if (settings.updates.mode === 'apply')
+          if (settings.updates.mode === 'apply') {
             warnings.push(`the daemon will install the updates of ${name} on schedule, because updates.mode is apply`)
+          }
           const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
           // Listing updates refreshes the package lists in the guest.
           if (isDryRun) return ok('a dry run does not check for updates')

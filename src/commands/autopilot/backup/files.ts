@@ -35,10 +35,11 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     const {args, flags} = await this.parse(AutopilotBackupFiles)
     const [service] = await this.restorableServices([args.service])
     const autopilot = await this.open()
-    if (!autopilot.drivers.source(service!).capabilities.hasFiles)
+    if (!autopilot.drivers.source(service!).capabilities.hasFiles) {
       this.fail('usage', `backups of ${args.service} contain disk images, so their files cannot be listed`, {
         hint: prose`To see the files, restore the VM under a new name: ${homelab`autopilot restore ${args.service}`}`,
       })
+    }
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)
     const wanted = flags.path

@@ -48,10 +48,11 @@ export default class AutopilotBackupList extends AutopilotCommand {
     for (const targets of [primaries, copies]) {
       const list = (target: BackupTarget) => listBackups(autopilot, target, {batch, withOthers: targets === primaries})
       for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
-        if (!listed.ok)
+        if (!listed.ok) {
           await this.warning(
             `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,
           )
+        }
         const target = targets[index]!
         let found = listed.ok ? listed.value : knownBackups(autopilot, target)
         if (targets === primaries) {
@@ -82,11 +83,13 @@ export default class AutopilotBackupList extends AutopilotCommand {
         ...defined({reason, from, place, heldBy, notes}),
       }))
     for (const hint of compact(primaries.map((target) => formerAddressHint(autopilot, target)))) this.note(hint)
-    for (const {isRemoved, name} of services)
-      if (isRemoved && rows.some(({service}) => service === name))
+    for (const {isRemoved, name} of services) {
+      if (isRemoved && rows.some(({service}) => service === name)) {
         this.note(
           prose`${name} is no longer backed up. To delete its backups: ${homelab`autopilot remove ${name} --delete-backups`}`,
         )
+      }
+    }
     return this.present(rows, {
       columns: [
         {key: 'service', whole: true},

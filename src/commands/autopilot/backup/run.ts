@@ -50,10 +50,11 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
     limitHeapGrowth()
-    if (flags.force && argv.length === 0)
+    if (flags.force && argv.length === 0) {
       this.fail('usage', '--force needs the names of the services', {
         hint: prose`For example: ${homelab`autopilot backup run photos --force`}`,
       })
+    }
     const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
@@ -87,8 +88,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
         onPhase('storing the recovery bundle')
         const exported = await storeExport(autopilot, clusterExport)
         // Do not report an unreachable host again: the backups have already reported it.
-        if (exported.isErr() && !isUnreachableFailure(exported.error) && !isLostGuests(exported.error))
+        if (exported.isErr() && !isUnreachableFailure(exported.error) && !isLostGuests(exported.error)) {
           this.note(`cannot store the recovery bundle: ${exported.error.message}`)
+        }
         for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
       }
 

@@ -85,8 +85,9 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
 
   private async chosen(autopilot: Autopilot, names: string[], flags: TestFlags): Promise<readonly ServiceSettings[]> {
     const choice = {names, selectors: flags.selector ?? [], all: flags.all}
-    if (!choice.all && choice.selectors.length === 0)
+    if (!choice.all && choice.selectors.length === 0) {
       return names.length === 0 ? autopilot.part(RestoreTests).choose() : this.services(names)
+    }
     this.unwrap(checkSingleSelection(choice))
     if (choice.all) return (await this.services([])).filter(({restoreTest}) => restoreTest !== undefined)
     const pve = this.unwrap(await autopilot.cluster())

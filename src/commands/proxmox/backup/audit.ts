@@ -71,8 +71,9 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
       }),
     )
     await this.warnAboutClockSkew()
-    if (report.guests.some(({state}) => state === 'problem' || state === 'unknown'))
+    if (report.guests.some(({state}) => state === 'problem' || state === 'unknown')) {
       this.endWith(EXIT_CODES['check-failed'])
+    }
     return this.present(auditOutput(report), auditView(report))
   }
 

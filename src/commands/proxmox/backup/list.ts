@@ -50,12 +50,13 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names, backupPlaces(flags)))
     const owners = names.length === 0 && flags.selector === undefined ? undefined : [...named, ...selected]
     const {backups, unseen} = await this.unwrap(inventory.listWithHidden(backupPlaces(flags), owners, this.signal))
-    for (const {isSkipped, node, reason, storage} of unseen)
+    for (const {isSkipped, node, reason, storage} of unseen) {
       await this.warning(
         isSkipped
           ? skippedBackupsText({node, storage})
           : `backups on storage ${storage} of ${node} are missing: ${reason}`,
       )
+    }
     await this.warnIfLackingPrivileges(backups)
     const now = (await this.connection()).serverTime()
     const ageOf = (backup: Backup): number => now - Date.parse(backup.time)
@@ -66,14 +67,16 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
         (flags.type === undefined || backup.type === flags.type) &&
         (flags.protected === undefined || backup.protected === flags.protected),
     )
-    if (chosen.some(({detailsHidden}) => detailsHidden))
+    if (chosen.some(({detailsHidden}) => detailsHidden)) {
       await this.warning(
         'sizes, notes and other details are hidden: they need VM.Backup on the guest and Datastore.AllocateSpace on the storage',
       )
+    }
     // A disabled storage is usually out of use, so it is only worth a word if it may hold the only backups.
     const disabled = backups.length === 0 && flags.storage === undefined ? await inventory.disabledStorages() : []
-    for (const storage of disabled)
+    for (const storage of disabled) {
       await this.warning(`storage ${storage} is disabled, so its backups cannot be listed`)
+    }
     const isInconclusive = chosen.length === 0 && unseen.length + disabled.length > 0
     if (isInconclusive) this.endWith(EXIT_CODES.partial)
     const rows = chosen.map((backup) => withCreatedAt(backup))

@@ -20,10 +20,11 @@ export default class BackupProtect extends BackupCommand<WithCreatedAt<ChangedBa
     const backup = await this.backup(args.backup, flags.node)
     const changes = await this.use(BackupChangeService)
     const changed = await this.unwrap(changes.protect(backup, !flags.off))
-    if (changed.uploaded && !changed.protected)
+    if (changed.uploaded && !changed.protected) {
       await this.warning(
         'Proxmox VE now prunes this upload with the backups of the guest that has its VMID, and may delete one of those instead',
       )
+    }
     const state = `${changed.changed ? 'now' : 'already'} ${changed.protected ? 'protected' : 'unprotected'}`
     return this.present(withCreatedAt(changed), {text: `${changed.volume} is ${state}`, nameKey: 'volume'})
   }

@@ -63,8 +63,9 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupPrune)
     const names = argv as string[]
-    if (names.length === 0 && flags.selector === undefined && !flags.all)
+    if (names.length === 0 && flags.selector === undefined && !flags.all) {
       this.fail('usage', 'missing guest', {hint: 'Name guests, or use -l/--selector or --all'})
+    }
     this.unwrap(checkSingleSelection({names, selectors: flags.selector ?? [], all: flags.all}))
     const keep = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const owners = flags.all ? undefined : await this.owners(names, flags.selector)

@@ -132,8 +132,9 @@ Every disk in the backup is restored. A VM's disks go either to their original s
         ...defined({question: confirmation?.question, answer: confirmation?.name}),
       },
     )
-    if ('safetyCopy' in result && result.safetyCopy !== undefined)
+    if ('safetyCopy' in result && result.safetyCopy !== undefined) {
       this.checkWarnings(flags, [result.safetyCopy.task], result)
+    }
     return result
   }
 }

@@ -124,9 +124,11 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     this.progress.start('test the backups')
     const {tests} = await this.unwrap(plan.apply(this.waitOptions({})))
     this.progress.stop()
-    if (report !== undefined) await writeReport(this, report, tests)
-    else if (tests.some(({result, screenshot}) => result !== 'booted' && screenshot !== undefined))
+    if (report !== undefined) {
+      await writeReport(this, report, tests)
+    } else if (tests.some(({result, screenshot}) => result !== 'booted' && screenshot !== undefined)) {
       this.note('To see the screens of the VMs, add --report report.html')
+    }
 
     const {stopped} = this.interruption
     this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))

@@ -38,8 +38,9 @@ Another guest may have the same VMID here. The upload is therefore protected fro
     const request = {name: basename(file), source, notes, storage: flags.storage, node: flags.node}
     const plan = await this.unwrap(planBackupUpload(await this.pve(), await nodePipeOf(this), request))
     const {changed, node, sizeBytes, storage, volume} = plan.preview
-    if (changed && flags.storage === undefined)
+    if (changed && flags.storage === undefined) {
       this.note(`using ${storage} on ${node}, which has the most free space. To choose another: --storage`)
+    }
     const transfer = `${volume} (${formatSize(sizeBytes)}) to ${node} as a protected backup`
     const outcome = changed ? `uploaded ${transfer}` : `${volume} is already on ${node}`
     return runChange(this, plan, flags, {

@@ -79,8 +79,9 @@ The command warns you if a selected guest is on a node that cannot access the st
 
   async run() {
     const {argv, flags} = await this.parse(JobCreate)
-    if (flags['if-not-exists'] && flags.id === undefined)
+    if (flags['if-not-exists'] && flags.id === undefined) {
       this.fail('usage', '--if-not-exists needs --id', {hint: 'Name the job, e.g. --id nightly'})
+    }
     const request = this.unwrap(jobRequest(flags))
     const guests = argv as string[]
     const options = {...DEFAULTS, ...request, ...(guests.length > 0 && {guests}), enabled: !flags.disable}

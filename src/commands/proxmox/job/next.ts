@@ -46,8 +46,9 @@ Each node runs a backup job in its own local time. If your nodes are in differen
   protected async fetch({count, schedule}: FlagValues<typeof nextFlags>) {
     const parsed = await this.parse(JobNext)
     const ids = parsed.argv as string[]
-    if (schedule !== undefined && ids.length > 0)
+    if (schedule !== undefined && ids.length > 0) {
       this.fail('usage', '--schedule cannot be used with job ids', {hint: 'Leave one of them out'})
+    }
     const service = await this.use(JobNextService)
     return service.next({ids, count, ...defined({schedule})})
   }

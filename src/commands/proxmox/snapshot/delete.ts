@@ -41,8 +41,9 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     const selection = isSelection(flags)
     const guestNames = selection ? [] : words.slice(0, 1)
     const snapshots = words.slice(guestNames.length)
-    if (snapshots.length === 0)
+    if (snapshots.length === 0) {
       this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
+    }
 
     const service = await this.use(SnapshotDeleteService)
     const [guestName] = guestNames

@@ -83,10 +83,11 @@ The command always lists the snapshots before deleting them.`
 
   private requestFrom(flags: FlagValues<typeof SnapshotPrune.flags>): PruneRequest {
     const {any, 'older-than': olderThanMs, 'time-zone': zone} = flags
-    if (zone !== undefined && !isTimeZone(zone))
+    if (zone !== undefined && !isTimeZone(zone)) {
       this.fail('usage', `--time-zone: "${zone}" is not a known time zone`, {
         hint: 'Use a name such as Europe/Berlin or UTC',
       })
+    }
     const keep = retentionOf(flags)
     if (keep === undefined && olderThanMs === undefined) {
       this.fail('usage', 'missing retention policy', {
@@ -95,8 +96,9 @@ The command always lists the snapshots before deleting them.`
     }
 
     const rules = keep === undefined ? undefined : this.unwrap(keep)
-    if (rules !== undefined && keepsAll(rules))
+    if (rules !== undefined && keepsAll(rules)) {
       this.note('rules without a number above 0 keep everything, as in Proxmox VE')
+    }
     return {
       any,
       ...(rules !== undefined && {keep: rules}),

@@ -33,8 +33,9 @@ If someone else changes the storage at the same time, nothing is applied and the
     const {argv, flags} = await this.parse(StorageSet)
     const {names, pairs} = namesAndPairs(argv as string[])
     const [name = '', another] = names
-    if (another !== undefined)
+    if (another !== undefined) {
       this.fail('usage', 'only one storage can be changed at a time', {hint: 'Write options as key=value'})
+    }
     const {prompt, runtime} = this
     const settings = this.unwrap(settingsFrom(flags, await this.unwrap(readPairs(pairs, runtime))))
     const secrets = storageSecrets(flags, undefined, {prompt, runtime})

@@ -57,8 +57,9 @@ The --guest filter does not match backup tasks that cover several guests. Use --
     ]
     const now = this.runtime.now()
     const {since, until} = flags
-    if (since !== undefined && until !== undefined && momentAt(since, now) > momentAt(until, now))
+    if (since !== undefined && until !== undefined && momentAt(since, now) > momentAt(until, now)) {
       this.fail('usage', '--since is later than --until', {hint: 'Swap the two values'})
+    }
     const service = await this.use(TaskListService)
     const listed = await service.listDescribed({
       nodes: flags.node ?? [],
@@ -69,8 +70,9 @@ The --guest filter does not match backup tasks that cover several guests. Use --
     if (listed.isOk()) {
       const {missing, ownOnly} = listed.value
       for (const {node, reason} of missing) this.note(`tasks of ${node} are missing: ${reason}`)
-      if (ownOnly.length > 0)
+      if (ownOnly.length > 0) {
         this.note(`only your own tasks on ${ownOnly.join(', ')} are listed; all tasks require Sys.Audit there`)
+      }
     }
 
     return listed.map(({tasks}) => tasks)

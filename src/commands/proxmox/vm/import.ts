@@ -72,16 +72,18 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       const expected = {allowDuplicate, name, vmid, start, waitFor: []}
       const guests = await this.use(ExistingGuests)
       const existing = await this.unwrap(guests.plan('qemu', expected, applyOptions(this, flags)))
-      if (existing !== undefined)
+      if (existing !== undefined) {
         return runChange(this, existing, flags, {planned: existingPreviewText, done: createdText})
+      }
     }
 
     const context = {runtime: this.runtime, signal: this.signal, onClose: this.onClose.bind(this)}
     const ova = await this.unwrap(remoteOva(wanted ?? '', flags, context))
     if (ova === undefined) return this.importVm(await this.findSource(wanted, flags.node), choices, flags)
     const transfer = await this.planTransfer(ova, flags)
-    if (transfer.changes && flags['dry-run'])
+    if (transfer.changes && flags['dry-run']) {
       return runChange(this, transfer, flags, {planned: transferPlanText, done: () => ''})
+    }
     return this.importVm(await this.transfer(transfer, flags), choices, flags)
   }
 
@@ -102,10 +104,11 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     const target = {node: flags.node, storage: flags.storage, imageStorage: flags['image-storage']}
     const plan = await this.unwrap(transfers.plan(ova, target))
     this.progress.stop()
-    if (plan.changes && flags['print-native'])
+    if (plan.changes && flags['print-native']) {
       this.fail('usage', '--print-native needs an OVA file that is already on a storage', {
         hint: prose`Run "${homelab`proxmox image upload`}" or "${homelab`proxmox image download`}" first, and import that volume`,
       })
+    }
     return plan
   }
 

@@ -54,7 +54,8 @@ A VM with vga=none or vga=serial0 has no screen. Use "vm console" for a serial d
       })
     }
 
-    if (this.runtime.stdout.isTTY)
+    if (this.runtime.stdout.isTTY) {
       this.fail('usage', 'cannot print a PNG file to a terminal', {hint: 'Redirect stdout, or use --to FILE'})
+    }
   }
 }

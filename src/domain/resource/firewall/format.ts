@@ -173,8 +173,9 @@ function check(document: Document): Mistake[] {
   const mistakes = misplaced.map((key) => ({path: ['options', key], message: 'is not an option', remedy: 'remove it'}))
   const names = Object.keys(isDocument(document['aliases']) ? document['aliases'] : {})
   const lowerCase = names.map((name) => name.toLowerCase())
-  for (const name of names.filter((alias, index) => lowerCase.indexOf(alias.toLowerCase()) < index))
+  for (const name of names.filter((alias, index) => lowerCase.indexOf(alias.toLowerCase()) < index)) {
     mistakes.push({path: ['aliases', name], message: 'differs from another alias only in case', remedy: 'rename it'})
+  }
   return mistakes
 }
 

@@ -96,9 +96,11 @@ function keptRules(present: readonly Row[], wanted: readonly Row[]): Map<number,
 
   const scores = present.map(() => wanted.map(() => 0))
   const score = (from: number, to: number): number => scores[from]?.[to] ?? 0
-  for (const [from, row] of [...scores.entries()].reverse())
-    for (let to = wanted.length - 1; to >= 0; to--)
+  for (const [from, row] of [...scores.entries()].reverse()) {
+    for (let to = wanted.length - 1; to >= 0; to--) {
       row[to] = Math.max(weight(from, to) + score(from + 1, to + 1), score(from + 1, to), score(from, to + 1))
+    }
+  }
 
   const kept = new Map<number, number>()
   for (let from = 0, to = 0; from < present.length && to < wanted.length;) {

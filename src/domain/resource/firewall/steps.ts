@@ -65,8 +65,9 @@ export function stepsOf({id: owner, keys, present, settings}: Change, place: Pla
     if (type === 'option') return [optionStep(place, key, settings)]
     const [before, after] = [itemOf(present?.settings, key), itemOf(settings, key)]
     if (type === 'alias') return [aliasStep(place, name, before, after)]
-    if (type === 'rules')
+    if (type === 'rules') {
       return ruleSteps({...place, base: `${place.base}/rules`}, ['add rules', 'remove rules'], before, after)
+    }
     if (type === 'ipset') {
       const members = memberSteps({...place, values: {...place.values, name}}, before, after)
       return [...listSteps(IP_SET, place, name, before, after), ...members]
@@ -107,8 +108,9 @@ function optionStep(place: Place, key: string, settings: Settings): ItemStep {
 function aliasStep(place: Place, id: string, before: Item | undefined, after: Item | undefined): ItemStep {
   const parameters = rowFrom({cidr: after?.cidr, comment: after?.comment})
   const step = {entry: ALIAS, place, id, parameters}
-  if (after === undefined)
+  if (after === undefined) {
     return {...step, phase: 'remove aliases', method: 'delete', effect: {action: 'delete', parameters}}
+  }
   if (before === undefined) return {...step, phase: 'add aliases', method: 'post'}
   const effect = before.cidr !== after.cidr && {effect: {action: 'change', parameters} as const}
   return {...step, phase: 'add aliases', method: 'put', ...effect}

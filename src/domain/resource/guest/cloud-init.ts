@@ -111,8 +111,9 @@ function addressPatch(named: Document, present: Settings): Patch {
   const given = Object.entries(ADDRESSES).filter(([name]) => named[name] !== undefined)
   if (given.length === 0) return {}
   // An unchanged address keeps its gateway, even one outside its network.
-  if (given.every(([name, api]) => named[name] === (first.get(api) ?? null)))
+  if (given.every(([name, api]) => named[name] === (first.get(api) ?? null))) {
     return {ipconfig0: formatPropertyString(first)}
+  }
 
   const removed = given.filter(([name]) => named[name] === null).map(([, api]) => api)
   for (const api of removed) for (const part of [api, api.replace('ip', 'gw')]) first.delete(part)

@@ -73,14 +73,17 @@ export function creationMistakes(document: Document): Mistake[] {
   const {cloudInit, count, ip, ip6, isTemplate, mac, name, nets, start, state} = document
   const mistakes: Mistake[] = []
   const add = (key: string, message: string, remedy: string) => mistakes.push({path: [key], message, remedy})
-  if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0))
+  if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0)) {
     add('count', 'needs a name that can be numbered', 'write a name of letters, digits and hyphens')
+  }
   const {ip: ownIp, ip6: ownIp6} = (cloudInit ?? {}) as Document
   const addresses = JSON.stringify([ip, ip6, mac, nets, ownIp, ownIp6])
-  if (Number(count) > 1 && /[\da-f:]\/\d|(?:[\da-f]{2}:){5}/i.test(addresses))
+  if (Number(count) > 1 && /[\da-f:]\/\d|(?:[\da-f]{2}:){5}/i.test(addresses)) {
     add('count', 'conflicts with a static IP or MAC address', 'use DHCP, or describe each guest')
-  if (isOn(isTemplate) && (isOn(start) || state === 'running'))
+  }
+  if (isOn(isTemplate) && (isOn(start) || state === 'running')) {
     add(isOn(start) ? 'start' : 'state', 'conflicts with isTemplate', 'remove it, because a template cannot run')
+  }
   if (isOn(start) && state === 'stopped') add('start', 'conflicts with state: stopped', 'remove one of them')
   return mistakes
 }

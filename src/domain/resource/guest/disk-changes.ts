@@ -69,8 +69,9 @@ function refuseForKept(
     return failure('refused', `has ${size}, and disks cannot shrink`, {hint: `Keep the size ${exactSize(from)}`})
   }
 
-  if (growTo !== undefined && guest.template)
+  if (growTo !== undefined && guest.template) {
     return failure('refused', 'the disks of a template are read-only', {hint: 'Set the size in its clones instead'})
+  }
 
   const fixed = ['efitype', 'version'].find((name) => present?.parts.get(name) !== wanted?.parts.get(name))
   if (fixed !== undefined && !isUndo) {
@@ -82,10 +83,11 @@ function refuseForKept(
   const isWaiting = isMove
     ? pending.includes(key)
     : growTo !== undefined && diskIn(running, key)?.volume !== present?.volume
-  if (isWaiting)
+  if (isWaiting) {
     return failure('refused', 'has a pending change', {
       hint: prose`Restart the guest first: ${homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`}`,
     })
+  }
   return isMove && guest.type === 'lxc' && guest.status !== 'stopped'
     ? failure('refused', 'cannot move while the container is running', {
         hint: prose`Shut it down first: ${homelab`proxmox ${topicOf(guest.type)} shutdown ${guest.vmid}`}`,

@@ -38,8 +38,9 @@ export function guestMistakes(type: GuestType, document: Document): Mistake[] {
 
 function identityMistakes({name, vmid}: Document): Mistake[] {
   if (vmid !== undefined) return []
-  if (typeof name !== 'string' || name === '')
+  if (typeof name !== 'string' || name === '') {
     return [{path: ['name'], message: 'is missing', remedy: 'add name or vmid'}]
+  }
   return vmidIn(name) === undefined ? [] : [{path: ['name'], message: 'looks like a VMID', remedy: 'add vmid'}]
 }
 
@@ -65,17 +66,22 @@ function slotMistakes(slot: readonly string[], named: Document): Mistake[] {
   return Object.entries(named).flatMap(([name, value]): Mistake[] => {
     const path = [...slot, name]
     const wrong = (message: string, remedy: string) => [{path, message, remedy}]
-    if (!/^[a-z][\w-]*$/i.test(name) || name === 'file' || name === 'import-from')
+    if (!/^[a-z][\w-]*$/i.test(name) || name === 'file' || name === 'import-from') {
       return wrong('is not a setting of a device', 'remove it')
+    }
     if (value === null || value === '') return REQUIRED_PARTS.test(name) ? [cannotRemove(path)] : []
-    if (name === 'size' && bytesOf(value, 'GiB') === undefined)
+    if (name === 'size' && bytesOf(value, 'GiB') === undefined) {
       return wrong('is not a size', 'write GiB as a number, or a size like 40GiB')
-    if (name === 'storage' && !/^[a-z][\w.-]*$/i.test(String(value)))
+    }
+    if (name === 'storage' && !/^[a-z][\w.-]*$/i.test(String(value))) {
       return wrong('is not a storage', 'write a name like local-lvm')
-    if (name === 'volume' && (String(value).includes('=') || parseDisk(String(value)).source === 'request'))
+    }
+    if (name === 'volume' && (String(value).includes('=') || parseDisk(String(value)).source === 'request')) {
       return wrong('is not a volume', 'use storage and size for a new disk')
-    if (name === 'volume' && ['storage', 'size', 'cloudInit'].some((other) => named[other] !== undefined))
+    }
+    if (name === 'volume' && ['storage', 'size', 'cloudInit'].some((other) => named[other] !== undefined)) {
       return wrong('conflicts with storage, size and cloudInit', 'remove one of them')
+    }
     if (name === 'size' && isOn(named['cloudInit'])) return wrong('is fixed for a cloud-init drive', 'remove it')
     return commaMistakes(path, value)
   })

@@ -78,8 +78,9 @@ function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<strin
   if (method === 'delete') return []
   const errors = reader.api.errors(requestOf(reader, step))
   // The files of the firewall have one line for each item, and the server does not escape line breaks.
-  for (const [key, value] of Object.entries(parameters))
+  for (const [key, value] of Object.entries(parameters)) {
     if (/[\n\r]/.test(String(value))) errors.push([key, 'must not contain a line break'])
+  }
   if (splitKey(step.key).type === 'option') return errors.map(([, reason]) => invalid(step.key, reason))
 
   if (entry === RULE && method === 'post') errors.push(...ruleErrors(rowFrom(parameters), place.base, macros))
@@ -102,16 +103,21 @@ function ruleErrors(rule: Row, base: string, macros: ReadonlySet<string>): [stri
   const errors: [string, string][] = []
   if (type === 'group') {
     if (isInGroup) errors.push(['type', 'a security group cannot contain another one'])
-    for (const key of Object.keys(rule).filter((name) => !GROUP_RULE_KEYS.has(name)))
+    for (const key of Object.keys(rule).filter((name) => !GROUP_RULE_KEYS.has(name))) {
       errors.push([key, 'cannot be used with the direction group'])
-  } else if (!['ACCEPT', 'DROP', 'REJECT'].includes(action)) errors.push(['action', 'must be ACCEPT, DROP or REJECT'])
+    }
+  } else if (!['ACCEPT', 'DROP', 'REJECT'].includes(action)) {
+    errors.push(['action', 'must be ACCEPT, DROP or REJECT'])
+  }
 
   if (macro !== undefined && !macros.has(macro.toLowerCase())) errors.push(['macro', 'unknown macro'])
-  for (const key of ['dport', 'sport', 'icmp-type'])
+  for (const key of ['dport', 'sport', 'icmp-type']) {
     if (rule[key] !== undefined && proto === undefined) errors.push([key, 'needs a protocol'])
+  }
   if (iface !== undefined && isInGroup) errors.push(['iface', 'cannot be used in a security group'])
-  if (iface !== undefined && base.includes('{vmid}') && !/^net\d+$/.test(iface))
+  if (iface !== undefined && base.includes('{vmid}') && !/^net\d+$/.test(iface)) {
     errors.push(['iface', 'must be a network device of the guest, such as net0'])
+  }
   return errors
 }
 

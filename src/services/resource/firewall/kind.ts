@@ -30,8 +30,9 @@ const FIREWALL_KIND: ResourceKind = {
   write: (change, context) => writeFirewalls([change], context),
   touchedBy({parameters: {group, rename}, path}) {
     // Renaming a security group also changes the rules that use it.
-    if (path.startsWith('/cluster/firewall/'))
+    if (path.startsWith('/cluster/firewall/')) {
       return group === undefined || (rename ?? group) === group ? [CLUSTER] : 'all'
+    }
     const [, node, vmid] = /^\/nodes\/([^/]+)(?:\/(?:qemu|lxc)\/(\d+))?\/firewall\//.exec(path) ?? []
     if (node === undefined) return []
     return [vmid === undefined ? `node/${node}` : `guest/${vmid}`]

@@ -54,8 +54,9 @@ const LISTS = {alias: ['aliases', 'name'], ipset: ['ipset', 'name'], group: ['gr
  */
 export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner | undefined, Failure> {
   const name = id.slice(id.indexOf('/') + 1)
-  if (id === CLUSTER)
+  if (id === CLUSTER) {
     return okAsync({id, title: id, place: {base: '/cluster/firewall', values: {}}, items: ['alias', 'ipset', 'group']})
+  }
   if (id.startsWith('node/')) {
     const place = {base: '/nodes/{node}/firewall', values: {node: name}}
     return isMember(reader, name).map((exists) => (exists ? {id, title: id, place, items: []} : undefined))

@@ -31,15 +31,17 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
   const {document} = change.desired
   return safeTry(async function* () {
     if (undoOf !== undefined || (!hasSource(document) && !emptyDisks)) return err(await withoutData(change, context))
-    if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1'))
+    if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1')) {
       return err(privilegedRefusal())
+    }
     const warnings = variableWarnings(change)
     if (change.settings['lxc'] !== undefined) warnings.push(rawLinesWarning(change, document['node']))
     if (!hasSource(document)) {
       const node = yield* nodeForBlank(change, context)
       const isContainer = typeOf(change) === 'lxc'
-      if (isContainer && change.settings['rootfs'] === undefined)
+      if (isContainer && change.settings['rootfs'] === undefined) {
         return fail('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'})
+      }
       const inherited = isContainer ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const {objections, refusals} = yield* checkSettings(change, node, inherited, context)
       const missing = await missingFiles(change, node, context)
@@ -107,8 +109,9 @@ async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promi
     vmid === undefined ? undefined : await newestBackup(reader.pve, {type: typeOf(change), vmid}, change.settings)
   const restore =
     backup && prose`Restore its newest backup: ${homelab`proxmox backup restore ${backup.volume} --vmid ${change.id}`}`
-  if (undoOf !== undefined)
+  if (undoOf !== undefined) {
     return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
+  }
   const sources = typeOf(change) === 'qemu' ? 'template, iso or image' : 'template or oci'
   const hint =
     restore === undefined

@@ -160,18 +160,24 @@ function impossible({keys, settings: after}: Change, {guest, settings: before}: 
   return keys.flatMap((key): Refusal[] => {
     const refuse = (message: string, hint: string) => [{key, failure: failure('refused', message, {hint})}]
     const isRemoved = after[key] === undefined
-    if (key === 'unprivileged')
+    if (key === 'unprivileged') {
       return refuse('cannot be changed', 'Restore a backup of the container with the other setting')
-    if (key === 'lxc')
+    }
+    if (key === 'lxc') {
       return refuse('cannot be changed through the API', `Edit /etc/pve/lxc/${guest.vmid}.conf on node ${guest.node}`)
-    if (key === 'template' && after[key] !== '1')
+    }
+    if (key === 'template' && after[key] !== '1') {
       return refuse('a template cannot become a guest again', 'Create a full clone of it instead')
-    if (guest.type === 'lxc' && isRemoved && /^(?:hostname|memory|rootfs)$/.test(key))
+    }
+    if (guest.type === 'lxc' && isRemoved && /^(?:hostname|memory|rootfs)$/.test(key)) {
       return refuse('cannot be removed from a container', 'Set a value, or omit the key')
-    if (isProtected && isSlot(guest.type, key) && (isRemoved || (guest.type === 'lxc' && !isOnlyResized(key))))
+    }
+    if (isProtected && isSlot(guest.type, key) && (isRemoved || (guest.type === 'lxc' && !isOnlyResized(key)))) {
       return refuse('cannot be changed while the guest is protected', 'Set protection: false')
-    if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512))
+    }
+    if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512)) {
       return refuse('leaves less memory than the minimum for ballooning', 'Lower balloon, or raise memory')
+    }
     return []
   })
 
@@ -298,9 +304,11 @@ function sideEffects({keys, secrets, settings}: Change, {guest, settings: before
   const changesId = changesData || keys.includes('name') || keys.some(hasNewMac)
   if (cloudInitDrive(settings) === undefined) {
     if (changesData) warnings.push('the VM has no cloud-init drive, so its cloud-init settings have no effect')
-  } else if (changesId && !guest.template)
+  } else if (changesId && !guest.template) {
     warnings.push('cloud-init will run again at the next start, and create new SSH host keys')
-  if (keys.includes('bios') && settings['bios'] === 'ovmf' && settings['efidisk0'] === undefined)
+  }
+  if (keys.includes('bios') && settings['bios'] === 'ovmf' && settings['efidisk0'] === undefined) {
     warnings.push('without disks.efidisk0, the VM loses its UEFI settings at every stop')
+  }
   return warnings
 }

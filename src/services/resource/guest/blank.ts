@@ -43,10 +43,11 @@ export function nodeForBlank(change: Change, {reader}: PlanContext): ResultAsync
   return safeTry(async function* () {
     const lists = ['disks', 'mounts', 'nets', 'rootfs'].filter((key) => [document[key]].flat().some(isText))
     const [ignored] = [...NEED_SOURCE.filter((key) => key in document), ...lists]
-    if (ignored !== undefined)
+    if (ignored !== undefined) {
       return fail('usage', `${ignored} needs a source in this form`, {
         hint: 'Add template, or write it as "export" does',
       })
+    }
 
     const resources = yield* reader.once(resourcesOf)
     const node = String(document['node'] ?? 'auto')
@@ -104,8 +105,9 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
     const created = await pve.service(NewGuestService).submit(task, wait)
     if (created.isOk()) return ok(created.value.vmid)
     // After other failures, the task may still need the archive.
-    if (type === 'lxc' && (created.error.upid === undefined || created.error.kind === 'task-failed'))
+    if (type === 'lxc' && (created.error.upid === undefined || created.error.kind === 'task-failed')) {
       warnOnFailure(await removeEmptyArchive(pve, node, wait), `delete the empty archive on ${node}`, wait)
+    }
     return err(created.error)
   })
 }

@@ -166,8 +166,9 @@ function backupGap(
 ): ResultAsync<string | undefined, Failure> {
   return safeTry(async function* () {
     if (backup === undefined) return ok('no backup of this guest was found')
-    if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS)
+    if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS) {
       return ok(`its newest backup is older than 24 hours (${formatTimeWithZone(backup.time)})`)
+    }
 
     // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))

@@ -69,9 +69,11 @@ export function removeEmptyArchive(pve: Pve, node: string, wait: ApplyOptions): 
     const listed = yield* files.list('vztmpl', {node})
     for (const file of listed.files.filter(({name}) => name === NAME)) {
       const deleted = await files.delete('vztmpl', file, wait)
-      if (deleted.isErr() && deleted.error.kind === 'permission')
+      if (deleted.isErr() && deleted.error.kind === 'permission') {
         wait.onWarning?.(`${file.volume} on ${node} is no longer needed, but this login may not delete it`)
-      else yield* deleted
+      } else {
+        yield* deleted
+      }
     }
 
     return ok(undefined)

@@ -64,9 +64,11 @@ function notesAbout(type: GuestType, {document, isAbsent}: Desired, {identity, s
       (key) =>
         `${key} was not compared, because this form only applies at creation. Write it as a map, as "export" does`,
     )
-  if (node !== 'auto' && node !== identity['node'])
+  if (node !== 'auto' && node !== identity['node']) {
     notes.push(`is on ${String(identity['node'])}, not on ${String(node)}; node only applies at creation`)
-  if (diskSize !== undefined && mainDisk(type, settings) === undefined)
+  }
+  if (diskSize !== undefined && mainDisk(type, settings) === undefined) {
     notes.push('diskSize is not compared, because the boot disk is not known. Set the size under disks')
+  }
   return notes
 }

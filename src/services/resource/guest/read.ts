@@ -90,8 +90,9 @@ export function readGuest(
     const {config, pending, settings} = yield* readState(reader, guest)
     const pool = desired?.patch(settings)['pool']
     // The list of guests omits a pool that the login may not see.
-    if (pool !== undefined && guest.pool === undefined)
+    if (pool !== undefined && guest.pool === undefined) {
       yield* reader.requireAudit(pool === null ? '/pool' : `/pool/${textOf(pool)}`, ['Pool.Audit'])
+    }
     const {node, vmid} = guest
     const name = textOf(settings[type === 'qemu' ? 'name' : 'hostname']) || undefined
     return ok({

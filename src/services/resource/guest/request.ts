@@ -114,8 +114,9 @@ function netsIn(settings: Settings, {document}: Desired): {nets?: NetSpec[]; net
 function specOf(disk: SlotDisk, defaultBytes: number | undefined): Result<DiskSpec, Failure> {
   const {parts: options, sizeBytes = defaultBytes, slot, source, storage, volume} = disk
   if (source !== 'request') return ok({source: {kind: 'volume', volume}, slot, options})
-  if (sizeBytes === undefined)
+  if (sizeBytes === undefined) {
     return fail('usage', `the new disk ${slot} has no size`, {hint: 'Add the key "size" to the disk'})
+  }
   return ok({source: {kind: 'new', sizeBytes}, slot, options, ...defined({storage})})
 }
 

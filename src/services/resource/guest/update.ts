@@ -63,8 +63,9 @@ export function configureGuest(
     }
 
     // Remove the protection in a separate request, because the server checks it before applying any change.
-    if (slots.length > 0 && keys.includes('protection') && wanted['protection'] !== '1')
+    if (slots.length > 0 && keys.includes('protection') && wanted['protection'] !== '1') {
       state = yield* sendSettings(['protection'], wanted, state, canonical, context)
+    }
     // Move and resize disks before setting their options, because a pending value would keep the old volume and size.
     for (const key of slots) state = yield* moveAndGrow(key, wanted, state, context)
 
@@ -77,8 +78,9 @@ export function configureGuest(
     const pinned = ['boot', 'bootdisk'].filter((key) => undoOf !== undefined || patch[key] !== undefined)
     const order = Object.fromEntries(pinned.map((key) => [key, wanted[key] ?? null]))
     const isDetached = (key: string) => wanted[key] === undefined && textOf(wanted['boot']).split(/[=;]/).includes(key)
-    if (rest.length > 0 && !rest.some(isDetached))
+    if (rest.length > 0 && !rest.some(isDetached)) {
       yield* sendSettings(differing(order, state.settings, canonical), wanted, state, canonical, context)
+    }
 
     if (keys.includes('pool')) {
       const members = {storages: [], vmids: [guest.vmid]}
@@ -86,8 +88,9 @@ export function configureGuest(
       yield* reader.pve.repository(PoolRepository).changeMembers(pool, members, wanted['pool'] === undefined)
     }
 
-    if (keys.includes('template') && wanted['template'] === '1')
+    if (keys.includes('template') && wanted['template'] === '1') {
       yield* (yield* reader.pve.service(TemplateService).plan(guest)).apply(wait)
+    }
     return ok(undefined)
   })
 }

@@ -18,8 +18,9 @@ export const ROLE_KIND: ResourceKind = new ConfigResource(ROLE, {
   isBuiltIn: ({special}) => Number(special) === 1,
   assess(change, context, {special}) {
     if (Number(special) === 1) return refuse('is built in and cannot be changed', 'Describe a role with another name')
-    if (change.action === 'create' && /^PVE/i.test(change.id))
+    if (change.action === 'create' && /^PVE/i.test(change.id)) {
       return refuse('names that start with PVE are reserved', 'Choose another name')
+    }
     return assessOwnRole(change, context)
   },
 })

@@ -86,8 +86,9 @@ function subjectsField(type: SubjectType, pattern: RegExp, example: string): Fie
       return {[key.slice(prefix.length)]: items}
     },
     toApi(value, present): Patch {
-      if (!isDocument(value))
+      if (!isDocument(value)) {
         return Object.fromEntries(Object.keys(present).flatMap((key) => (key.startsWith(prefix) ? [[key, null]] : [])))
+      }
       const entries = Object.entries(value).map(([subject, roles]) => [prefix + subject, itemsOf(roles).map(roleToApi)])
       return Object.fromEntries(entries) as Patch
     },

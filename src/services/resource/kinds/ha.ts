@@ -216,8 +216,9 @@ export const HA_RULE_STAGE: Stage = {
   kinds: [HA_RULE_KIND],
   run: (changes, _context, write) =>
     safeTry(async function* () {
-      for (const action of ['delete', 'update', 'create'])
+      for (const action of ['delete', 'update', 'create']) {
         for (const change of changes.filter((planned) => planned.action === action)) yield* write(change)
+      }
       return ok(undefined)
     }),
 }

@@ -141,8 +141,9 @@ export const BACKUP_JOB_KIND: ResourceKind = new BackupJobResource(BACKUP_JOB, {
 const vmidOf = (id: string): string => id.split('-')[0] ?? ''
 
 function assessReplication({action, id, settings}: Change, {reader}: PlanContext): ResultAsync<Assessment, Failure> {
-  if (action === 'delete')
+  if (action === 'delete') {
     return okAsync({destructive: true, irreversible: ['the replicated disks must be copied again']})
+  }
   if (action !== 'create') return okAsync({})
   return safeTry(async function* () {
     const isBeingRemoved = (yield* reader.rows(REPLICATION.path)).some((row) => row['id'] === id)

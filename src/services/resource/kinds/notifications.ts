@@ -57,8 +57,9 @@ export const NOTIFICATION_TARGET_KIND: ResourceKind = new ConfigResource(
       const type = settings['type']
       if (typeof type !== 'string') return {}
       if (!TYPES.includes(type)) return refuse('is not a type of target', `Use one of ${TYPES.join(', ')}`, 'type')
-      if (action === 'create' && type === 'gotify' && !secrets.some(({key}) => key === 'token'))
+      if (action === 'create' && type === 'gotify' && !secrets.some(({key}) => key === 'token')) {
         return refuse('is required', 'Add tokenFile, tokenEnv or tokenCommand', 'token')
+      }
       const isMail = type === 'sendmail' || type === 'smtp'
       const hasRecipient = 'mailto' in settings || 'mailto-user' in settings
       return isMail && !hasRecipient ? refuse('has no recipient', 'Set "to" or "toUser"') : {}

@@ -90,8 +90,9 @@ export function assessOwnAcl(before: readonly Grant[], after: readonly Grant[], 
       const isKept = (old: Grant) =>
         later.some(({propagates, role}) => role === old.role && propagates >= old.propagates)
       const isAdded = later.some(({role}) => !earlier.some((old) => old.role === role))
-      if (!earlier.every(isKept) || (isAdded && (yield* narrows(later, context))))
+      if (!earlier.every(isKept) || (isAdded && (yield* narrows(later, context)))) {
         losses.push(refuseLoss(login, subject))
+      }
     }
 
     return ok<Assessment, Failure>(combined(losses))

@@ -72,8 +72,9 @@ export function fingerprintOf(
 export function fingerprintsOf(area: Area, reader: ClusterReader): ResultAsync<Fingerprints, Failure> {
   return safeTry(async function* () {
     const all = new Map<string, string>()
-    for (const resource of yield* area.resources(reader))
+    for (const resource of yield* area.resources(reader)) {
       all.set(keyOf(resource), yield* fingerprintOf(area, resource, resource.settings, reader))
+    }
     return ok(all)
   })
 }
@@ -156,11 +157,12 @@ export function assessReload(area: Area, change: Change, context: PlanContext): 
 /** The refusal to put changes into effect that are not part of the plan. */
 export function stagedByOthers({node}: Area, items: readonly StagedItem[]): Failure {
   const changes = items.map(({text}) => text)
-  if (node === '')
+  if (node === '') {
     return failure('conflict', 'the SDN has staged changes that are not part of this plan, and would take effect too', {
       hint: prose`Review and apply them: ${homelab`proxmox sdn apply`}. To discard them on Proxmox VE 9: ${homelab`proxmox api post /cluster/sdn/rollback`}`,
       details: {changes},
     })
+  }
   const message = `${node} has staged network changes that are not part of this plan, and would take effect too`
   return failure('conflict', message, {
     hint: prose`Review and apply them: ${homelab`proxmox network apply --node ${node}`}. To discard them: ${homelab`proxmox network revert --node ${node}`}`,

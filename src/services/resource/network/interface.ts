@@ -83,10 +83,11 @@ class InterfaceResource extends EntryResource {
     return super.comparer(reader).map((canonical): Comparer => (key, value) => {
       // A physical interface becomes an OVSPort when an Open vSwitch bridge names it.
       if (key === 'type' && value === 'OVSPort') return 'eth'
-      if (key === 'comments')
+      if (key === 'comments') {
         return String(value ?? '')
           .replaceAll(/[^\S\n]+$/gm, '')
           .trim()
+      }
       if (key === 'bridge_vids') return splitList(value ?? IMPLICIT[key]).join(' ')
       return canonical(key, value === undefined ? undefined : normalizeValue(key, value))
     })

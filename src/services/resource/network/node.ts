@@ -48,8 +48,9 @@ export const NODE_KIND: ResourceKind = {
   assess: (change, {reader}) => assess(change, reader),
   write: (change, {reader}) =>
     safeTry(async function* () {
-      for (const request of requestsFor(change, reader))
+      for (const request of requestsFor(change, reader)) {
         yield* reader.pve.repository(EntryRepository).sendRequest(`change the node ${change.id}`, request)
+      }
       return ok(undefined)
     }),
   touchedBy: ({path}) => ['config', 'dns', 'time'].flatMap((end) => matchPath(`/nodes/{node}/${end}`, path) ?? []),
@@ -109,12 +110,14 @@ function assess(change: Change, reader: ClusterReader): ResultAsync<Assessment, 
 
   const requests = requestsFor(change, reader).filter(({path}) => !path.endsWith('/time'))
   const errors = requests.flatMap((request) => reader.api.errors(request))
-  if (splitList(settings['nameserver']).length > SERVERS.length)
+  if (splitList(settings['nameserver']).length > SERVERS.length) {
     errors.push(['nameserver', 'a node has at most three DNS servers'])
+  }
   // `Intl` also accepts offsets and names in lower case, which the server does not.
   const zone = String(settings['timezone'] ?? '')
-  if (keys.includes('timezone') && !(/^[A-Z][\w+-]*(\/[A-Z][\w+-]*)*$/.test(zone) && isTimeZone(zone)))
+  if (keys.includes('timezone') && !(/^[A-Z][\w+-]*(\/[A-Z][\w+-]*)*$/.test(zone) && isTimeZone(zone))) {
     errors.push(['timezone', 'must be the name of a time zone, such as Europe/Vienna or UTC'])
+  }
   const refusals = errors.map(([key, reason]): Refusal => ({
     key: SERVERS.includes(key) ? 'nameserver' : key,
     failure: failure('invalid-parameter', reason),

@@ -62,8 +62,9 @@ async function run(
       waiting.push(yield* begin(area, own, context))
     }
 
-    for (const staging of waiting)
+    for (const staging of waiting) {
       for (const step of staging.area.steps(staging.changes)) yield* writeStep(staging, step, context, write)
+    }
     for (const staging of waiting.slice()) {
       yield* finish(staging, context)
       waiting.shift()
@@ -71,8 +72,9 @@ async function run(
 
     return ok(undefined)
   })
-  for (const staging of waiting)
+  for (const staging of waiting) {
     ignoreFailure(await takeBack(staging, context, write), 'the record lets the next run resume')
+  }
   return result
 }
 
@@ -89,8 +91,9 @@ function begin(area: Area, changes: readonly Change[], context: WriteContext): R
     const stored = context.staged?.get(areaKey(area))
     const earlier = owner === 'us' ? stored : undefined
     let record = earlier ?? emptyRecord(yield* fingerprintsOf(area, context.reader))
-    for (const other of area.rewritten?.(yield* area.resources(context.reader)) ?? [])
+    for (const other of area.rewritten?.(yield* area.resources(context.reader)) ?? []) {
       record = withState(record, keyOf(other), yield* fingerprintOf(area, other, other.settings, context.reader))
+    }
     return ok({...staging, record: {...record, planned: changes.map(keyOf), reloadFailed: stored?.reloadFailed}})
   })
 }

@@ -43,13 +43,15 @@ export const accessAclRoutes: Routes = {
     const given = call.required('path')
     const path = normalizeAclPath(given)
     const removes = call.flag('delete') ?? false
-    if (path === undefined || (!removes && !VALID_PATHS.test(path)))
+    if (path === undefined || (!removes && !VALID_PATHS.test(path))) {
       return paramError({path: `invalid ACL path '${given}'`})
+    }
     const propagate = call.flag('propagate') ?? true
     underLock('ACL update failed', () => {
       const entries = call.list('roles').flatMap((roleid) => {
-        if (!call.world.access.roles.has(roleid) && !call.world.store.of('roles').has(roleid))
+        if (!call.world.access.roles.has(roleid) && !call.world.store.of('roles').has(roleid)) {
           die(`role '${roleid}' does not exist`)
+        }
         checkDelegation(call, path, roleid, removes)
         return [
           ...groups.map((ugid) => ({path, type: 'group' as const, ugid, roleid, propagate})),
@@ -72,8 +74,9 @@ export const accessAclRoutes: Routes = {
 function checkDelegation(call: Call, path: string, roleid: string, removes: boolean): void {
   if (call.has(path, 'Permissions.Modify')) return
   const refusal = `Cannot ${removes ? 'remove' : 'add'} role '${roleid}' - requires 'Permissions.Modify'`
-  if (!call.has(path, ...rolePrivileges(call.world.access.roles, call.world.store.of('roles'), roleid)))
+  if (!call.has(path, ...rolePrivileges(call.world.access.roles, call.world.store.of('roles'), roleid))) {
     paramError({role: `${refusal} or superset of privileges.`})
+  }
   if (roleid === 'NoAccess') paramError({role: refusal})
 }
 

@@ -31,8 +31,9 @@ export const accessDomainsRoutes: Routes = {
       if (type === 'pam' || type === 'pve') die(`unable to create builtin type '${type}'`)
       const config = sectionValues(call.params, 'realm', 'type', ...SECRET)
       checkOptions(type, config)
-      for (const option of REALM_TYPES[type]?.required ?? [])
+      for (const option of REALM_TYPES[type]?.required ?? []) {
         if (config[option] === undefined) die(`missing value for required option '${option}'`)
+      }
       save(call.world, {realm, type}, config)
     })
     return null
@@ -49,8 +50,9 @@ export const accessDomainsRoutes: Routes = {
       const domain = existing(call)
       const values = sectionValues(call.params, 'realm', 'digest', 'delete', ...SECRET)
       const removed = call.list('delete')
-      if (removed.length === 0 && Object.keys(values).length === 0 && call.text('password') === undefined)
+      if (removed.length === 0 && Object.keys(values).length === 0 && call.text('password') === undefined) {
         die('no options specified')
+      }
       checkOptions(domain.type, values)
       const kept = Object.entries(answer(domain)).filter(([key]) => key !== 'type' && !removed.includes(key))
       save(call.world, {realm: domain.realm, type: domain.type}, {...Object.fromEntries(kept), ...values})
@@ -71,12 +73,14 @@ export const accessDomainsRoutes: Routes = {
     const realm = call.required('realm')
     const domain = call.world.store.of('domains').get(realm)
     if (!domain) return paramError({realm: 'Realm does not exist.'})
-    if (domain.type !== 'ldap' && domain.type !== 'ad')
+    if (domain.type !== 'ldap' && domain.type !== 'ad') {
       return die(`Cannot sync realm type '${domain.type}'! Only LDAP/AD realms can be synced.`)
+    }
     const defaults = String(domain.config?.['sync-defaults-options'] ?? '')
     const scope = call.text('scope') ?? /scope=(\w+)/.exec(defaults)?.[1]
-    if (scope === undefined)
+    if (scope === undefined) {
       return paramError({scope: 'Not passed as parameter and not defined in realm default sync options.'})
+    }
     const dryRun = call.flag('dry-run') ?? false
     return call.startTask(dryRun ? 'auth-realm-sync-test' : 'auth-realm-sync', realm, async (task) => {
       task.log(`${dryRun ? '(dry test run) ' : ''}starting sync for realm ${realm}`)
@@ -122,15 +126,18 @@ function answer({type, comment, default: isDefault, tfa, config}: DomainRecord):
 
 function checkOptions(type: string, values: PropertyRecord): void {
   const {required = [], optional = []} = REALM_TYPES[type] ?? {}
-  for (const key of Object.keys(values))
+  for (const key of Object.keys(values)) {
     if (!required.includes(key) && !optional.includes(key)) die(`unexpected property '${key}'`)
+  }
 }
 
 function save({store}: World, {realm, type}: {realm: string; type: string}, values: PropertyRecord): void {
   const {comment, default: isDefault, tfa, ...config} = values
-  if (isDefault === 1)
-    for (const other of [...store.of('domains').values()])
+  if (isDefault === 1) {
+    for (const other of [...store.of('domains').values()]) {
       if (other.default) store.of('domains').update(other.realm, {default: undefined})
+    }
+  }
   store.of('domains').put(realm, {
     realm,
     type,

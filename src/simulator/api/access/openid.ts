@@ -27,7 +27,8 @@ export const accessOpenidRoutes: Routes = {
       userRefusal(world, splitAuthuser(user).userid) !== undefined ||
       !isConsoleTicket(world, claim, call.required('vncticket')) ||
       !world.access.has(user, path, ...call.list('privs'))
-    )
+    ) {
       throw new PveError(401, 'authentication failure')
+    }
   },
 }

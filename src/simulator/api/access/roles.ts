@@ -19,8 +19,9 @@ export const accessRolesRoutes: Routes = {
   'POST /access/roles'(call) {
     const roleid = call.required('roleid')
     // the name space of built-in roles is reserved since 8.0
-    if (call.world.release !== '7.4' && /^PVE/i.test(roleid))
+    if (call.world.release !== '7.4' && /^PVE/i.test(roleid)) {
       paramError({roleid: "cannot use role ID starting with the (case-insensitive) 'PVE' namespace"})
+    }
     underLock('create role failed', () => {
       if (exists(call, roleid)) die(`role '${roleid}' already exists`)
       call.world.store.of('roles').put(roleid, {roleid, privs: validPrivileges(call)})

@@ -120,8 +120,9 @@ function parseTotp(text: string): Pick<TfaEntry, 'algorithm' | 'digits' | 'secre
 }
 
 function addRecovery(call: Call): Json {
-  if (['totp', 'value', 'challenge'].some((key) => call.text(key) !== undefined))
+  if (['totp', 'value', 'challenge'].some((key) => call.text(key) !== undefined)) {
     die('generating recovery tokens does not allow additional parameters')
+  }
   if (entriesOf(call).some(({type}) => type === 'recovery')) die('user already has recovery keys')
   const keys = Array.from({length: RECOVERY_KEYS}, () =>
     randomBytes(8)

@@ -41,14 +41,16 @@ function createTicket(call: Call): Json {
     if (
       !isHalfTicket(world.meta.authKey, userid, challenge, world.clock.now()) ||
       !secondFactor(world, userid, password)
-    )
+    ) {
       refuse()
+    }
     return fullTicket(world, userid, call.node)
   }
 
   // a valid ticket as password renews it, without a second factor
-  if (password.startsWith('PVE:') && ticketUser(world.meta.authKey, password, world.clock.now()) === userid)
+  if (password.startsWith('PVE:') && ticketUser(world.meta.authKey, password, world.clock.now()) === userid) {
     return fullTicket(world, userid, call.node)
+  }
   if (!passwordMatches(password, world.store.of('users').get(userid)?.password)) refuse()
   const factors = challengeOf(world, userid)
   if (!factors) return fullTicket(world, userid, call.node)
@@ -110,8 +112,9 @@ function enabledFactors(world: World, userid: string): readonly TfaEntry[] {
 function secondFactor(world: World, userid: string, response: string): boolean {
   const [kind, code = ''] = response.split(/:(.*)/s)
   const entries = enabledFactors(world, userid)
-  if (kind === 'totp')
+  if (kind === 'totp') {
     return entries.some((entry) => entry.type === 'totp' && totpMatches(entry, code, world.clock.now()))
+  }
   if (kind !== 'recovery') return false
   const hash = sha256(code)
   const used = entries.find((entry) => entry.keys?.some((key) => key !== null && sameText(key, hash)))

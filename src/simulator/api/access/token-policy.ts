@@ -23,17 +23,21 @@ export function defaultExpiry(call: Call): number {
 export function checkTokenPolicy(call: Call, token: Limits, before?: Limits): void {
   const policy = tokenPolicy(call)
   const isSet = (key: string) => Number(policy[key] ?? 0) > 0
-  if (isSet('require-privilege-separation') && !token.privsep && before?.privsep !== false)
+  if (isSet('require-privilege-separation') && !token.privsep && before?.privsep !== false) {
     die('datacenter token policy requires privilege separation')
+  }
   if (token.expire === before?.expire) return
 
-  if (token.expire === 0 && (isSet('require-expiry') || isSet('max-lifetime')))
+  if (token.expire === 0 && (isSet('require-expiry') || isSet('max-lifetime'))) {
     die('datacenter token policy requires an expiration date')
-  if (isSet('max-lifetime') && token.expire > call.world.clock.now() + Number(policy['max-lifetime']))
+  }
+  if (isSet('max-lifetime') && token.expire > call.world.clock.now() + Number(policy['max-lifetime'])) {
     die('expiration date exceeds the maximum lifetime of the datacenter token policy')
+  }
 
   const isExtended = before !== undefined && before.expire !== 0 && (token.expire === 0 || token.expire > before.expire)
   const isExempt = isSet('allow-extension-on-regenerate') && call.flag('regenerate') === true
-  if (isExtended && isSet('disallow-expiry-extension') && !isExempt)
+  if (isExtended && isSet('disallow-expiry-extension') && !isExempt) {
     die('datacenter token policy does not allow extending the expiration date')
+  }
 }

@@ -115,11 +115,13 @@ function checkRights(call: Call): void {
 function scheduleOf(call: Call, mustBe: boolean): string | undefined {
   const schedule = call.text('schedule')
   const start = call.text('starttime')
-  if (schedule !== undefined && start !== undefined)
+  if (schedule !== undefined && start !== undefined) {
     paramError({starttime: "'starttime' and 'schedule' cannot both be set"})
+  }
   if (schedule !== undefined) return schedule
-  if (start === undefined)
+  if (start === undefined) {
     return mustBe ? paramError({schedule: "neither 'starttime' nor 'schedule' were set"}) : undefined
+  }
   const days = call.list('dow')
   return days.length === 0 || days.length === 7 ? start : `${days.join(',')} ${start}`
 }

@@ -23,8 +23,9 @@ export const clusterConfigRoutes: Routes = {
   'GET /cluster/config/join'(call) {
     const {world} = call
     const asked = call.text('node')
-    if (world.meta.clusterName === undefined)
+    if (world.meta.clusterName === undefined) {
       throw new PveError(424, 'node is not in a cluster, no join info available!')
+    }
     const preferred = asked === undefined || asked === 'localhost' ? call.node : asked
     const nodelist = world.members().map((node) => ({
       ...memberEntry(node),
@@ -96,8 +97,9 @@ export const clusterConfigRoutes: Routes = {
     const {world} = call
     const name = call.required('node')
     const node = world.members().find((member) => member.node === name || member.ip === name)
-    if (!node || world.meta.clusterName === undefined)
+    if (!node || world.meta.clusterName === undefined) {
       return die(`Node/IP: ${name} is not a known host of the cluster.`)
+    }
     if (node.node === call.node) die('Cannot delete myself from cluster!')
     world.store.of('nodes').update(node.node, {member: false})
     world.store.of('meta').put('world', {...world.meta, clusterVersion: (world.meta.clusterVersion ?? 1) + 1})

@@ -141,8 +141,11 @@ function feasibility(world: World, id: string, rule: PropertyRecord): Problems {
   const problems: Record<string, string[]> = {}
   if (mine.length < 2) problems['resources'] = ['rule is ineffective as there are less than two resources']
   const nodes = world.members().length
-  if (rule['affinity'] === 'negative' && mine.length > nodes)
-    (problems['resources'] ??= []).push('rule defines more resources than available nodes for these to be separated on')
+  if (rule['affinity'] === 'negative' && mine.length > nodes) {
+    ;(problems['resources'] ??= []).push(
+      'rule defines more resources than available nodes for these to be separated on',
+    )
+  }
   const opposite = rule['affinity'] === 'positive' ? 'negative' : 'positive'
   const isContradicted = others.some(
     (other) =>
@@ -150,7 +153,8 @@ function feasibility(world: World, id: string, rule: PropertyRecord): Problems {
       other['affinity'] === opposite &&
       resourcesOf(other).filter((sid) => mine.includes(sid)).length >= 2,
   )
-  if (isContradicted)
-    (problems['resources'] ??= []).push(`rule shares two or more resources with a ${opposite} resource affinity rule`)
+  if (isContradicted) {
+    ;(problems['resources'] ??= []).push(`rule shares two or more resources with a ${opposite} resource affinity rule`)
+  }
   return problems
 }

@@ -125,8 +125,9 @@ export const clusterHaRoutes: Routes = {
     migratedToRules(call, 'delete group')
     const group = call.required('group')
     underLock('delete ha group failed', () => {
-      for (const [sid, resource] of call.world.store.of('haResources').entries())
+      for (const [sid, resource] of call.world.store.of('haResources').entries()) {
         if (resource['group'] === group) die(`ha group is used by service '${sid}'`)
+      }
       call.world.store.of('haGroups').delete(group)
     })
     return null
@@ -166,8 +167,9 @@ function checkType(call: Call, type: string): void {
 }
 
 function refuseGroup(call: Call): void {
-  if (hasRules(call.world) && call.text('group') !== undefined)
+  if (hasRules(call.world) && call.text('group') !== undefined) {
     die("invalid parameter 'group': ha groups have been migrated to rules")
+  }
 }
 
 /** Refuses changes of groups since 9.0, as soon as they have been migrated to rules. Remaining groups can only come from older nodes. */
@@ -178,8 +180,9 @@ function migratedToRules(call: Call, action: string): void {
 /** A service in error state must be disabled before it accepts any other request. */
 function checkState({world}: Call, sid: string, wanted?: string): void {
   const service = world.store.of('haManager').get('manager')?.services[sid]
-  if (service?.state === 'error' && wanted !== 'disabled')
+  if (service?.state === 'error' && wanted !== 'disabled') {
     die(`service '${sid}' in error state, must be disabled and fixed first`)
+  }
 }
 
 /** The request is only queued, so the caller does not learn whether it is possible. */

@@ -64,8 +64,9 @@ export const clusterMetricsRoutes: Routes = {
 
 function checked(server: PropertyRecord): PropertyRecord {
   const options = OPTIONS[String(server['type'])]
-  for (const key of Object.keys(server))
+  for (const key of Object.keys(server)) {
     if (!REQUIRED.includes(key) && !options?.test(key)) die(`unexpected property '${key}'`)
+  }
   return server
 }
 
@@ -82,8 +83,9 @@ function exportMetrics(call: Call): Json {
   const figures = new Figures(world)
   const data: Json[] = []
   const add = (id: string, type: string, metrics: object): void => {
-    for (const [metric, value] of Object.entries(metrics))
+    for (const [metric, value] of Object.entries(metrics)) {
       data.push({id, metric, timestamp, type, value: value as number})
+    }
   }
 
   for (const node of nodes) {

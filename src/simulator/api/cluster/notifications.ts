@@ -199,8 +199,9 @@ function update(call: Call, kind: string, secrets: readonly string[]): null {
 /** Names must be unique among targets and matchers. */
 function ensureUnique(world: World, name: string): void {
   const kinds = [...Object.keys(ENDPOINTS), 'matcher']
-  if (kinds.some((kind) => entries(world, kind).some((entry) => entry.name === name)))
+  if (kinds.some((kind) => entries(world, kind).some((entry) => entry.name === name))) {
     throw new PveError(400, `Cannot create '${name}', an entity with the same name already exists`)
+  }
 }
 
 function ensureTargets(call: Call): void {
@@ -219,8 +220,9 @@ function ensureExpression(call: Call): void {
 /** Targets for mail need at least one recipient. */
 function ensureRecipient(kind: string, entry: PropertyRecord): void {
   if (kind !== 'sendmail' && kind !== 'smtp') return
-  if (listOf(entry['mailto']).length + listOf(entry['mailto-user']).length === 0)
+  if (listOf(entry['mailto']).length + listOf(entry['mailto-user']).length === 0) {
     throw new PveError(400, "must at least provide one recipient, either in 'mailto' or in 'mailto-user'")
+  }
 }
 
 /** Replies contain only the names of a webhook's secrets, not their values. */

@@ -39,8 +39,9 @@ export const clusterOptionsRoutes: Routes = {
     const {delete: _, ...values} = call.params
     const removed = new Set(call.list('delete'))
     const options: {[key: string]: Json} = {}
-    for (const [key, value] of Object.entries({...datacenterOptions(call), ...(values as PropertyRecord)}))
+    for (const [key, value] of Object.entries({...datacenterOptions(call), ...(values as PropertyRecord)})) {
       if (value !== undefined && !removed.has(key)) options[key] = value
+    }
     modernize(options)
     call.world.store.of('datacenter').put('options', options)
     return null
@@ -72,8 +73,9 @@ function readOptions(call: Call, stored: PropertyRecord): {[key: string]: Json} 
   }
 
   const access = options['user-tag-access']
-  if (access !== null && typeof access === 'object' && 'user-allow-list' in access)
+  if (access !== null && typeof access === 'object' && 'user-allow-list' in access) {
     options['user-tag-access'] = {...access, 'user-allow-list': tagList(access['user-allow-list'])}
+  }
   if (options['registered-tags'] !== undefined) options['registered-tags'] = tagList(options['registered-tags'])
   return options
 }

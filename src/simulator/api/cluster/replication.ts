@@ -46,8 +46,9 @@ export const replicationRoutes: Routes = {
     const isMember = world.meta.clusterName !== undefined && world.members().some(({node}) => node === target)
     if (!isMember) die(`Target '${target}' does not exist.`)
     const source = call.text('source')
-    if (source !== undefined && source !== guest.node)
+    if (source !== undefined && source !== guest.node) {
       die(`Source '${source}' does not match current node of guest '${guestId}' (${guest.node})`)
+    }
     if (target === guest.node) die('Source and target must not be identical')
     if (replicable(world, guest).length === 0) die('No replicatable volumes found')
     return withClusterLock(call, LOCK, () => {

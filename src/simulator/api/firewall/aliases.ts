@@ -47,8 +47,9 @@ export function firewallAliasRoutes(
         [`POST ${path}/aliases`]: (call) =>
           edit(call, (list) => {
             const name = call.required('name')
-            if (list.some((alias) => sameName(name, alias['name'])))
+            if (list.some((alias) => sameName(name, alias['name']))) {
               paramError({name: `alias '${name}' already exists`})
+            }
             return [...list, aliasFrom(call, name)]
           }),
 
@@ -63,8 +64,9 @@ export function firewallAliasRoutes(
             const others = list.filter((alias) => !sameName(name, alias['name']))
             if (others.length === list.length) paramError({name: 'no such alias'})
             const rename = call.text('rename')
-            if (rename !== undefined && others.some((alias) => sameName(rename, alias['name'])))
+            if (rename !== undefined && others.some((alias) => sameName(rename, alias['name']))) {
               paramError({name: `alias '${rename}' already exists`})
+            }
             // changing only the case of a name is not a rename
             return [...others, aliasFrom(call, rename === undefined || sameName(rename, name) ? name : rename)]
           }),

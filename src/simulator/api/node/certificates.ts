@@ -22,8 +22,9 @@ export const nodeCertificatesRoutes: Routes = {
   [`POST ${PATH}/custom`](call) {
     const hasOld = customCertificate(call) !== undefined
     if (hasOld && !call.flag('force')) paramError({force: "Custom certificate exists but 'force' is not set."})
-    if (call.text('key') === undefined && !hasOld)
+    if (call.text('key') === undefined && !hasOld) {
       paramError({key: 'Attempted to upload custom certificate without (existing) key.'})
+    }
     const pem = `${call.required('certificates').trim()}\n`
     const info = described('pveproxy-ssl.pem', pem)
     call.world.store.of('nodeConfig').put(`${call.node}/certificate`, {pem})
@@ -53,8 +54,9 @@ function customCertificate({world, node}: Call): string | undefined {
 /** No ACME server is simulated, so ordering a certificate fails. */
 function order(call: Call): string {
   const config = call.world.store.of('nodeConfig').get(call.node) ?? {}
-  if (!Object.keys(config).some((key) => key.startsWith('acme')))
+  if (!Object.keys(config).some((key) => key.startsWith('acme'))) {
     die('ACME settings in node configuration are missing!')
+  }
   return call.startTask(call.method === 'POST' ? 'acmenewcert' : 'acmerenew', '', async (task) => {
     task.log('Loading ACME account details')
     await task.sleep(1)

@@ -31,8 +31,9 @@ export const nodeConfigRoutes: Routes = {
     assertDigest(call.text('digest'), digestOf([config]))
     const given: {[key: string]: Json} = {...sectionValues(call.params, 'node', 'digest', 'delete')}
     for (const key of Object.keys(given)) if (NUMBERS.has(key)) given[key] = Number(given[key])
-    if (!world.isQuorate(node))
+    if (!world.isQuorate(node)) {
       die(`unable to open file '/etc/pve/nodes/${node}/config.tmp.${WORKER_PID}' - Permission denied`)
+    }
     const next = {...config, ...given}
     for (const key of call.list('delete')) delete next[key]
     next['description'] = commentLines(String(next['description'] ?? ''))

@@ -44,13 +44,15 @@ const pathOf = (node: string): string => `/nodes/${node}`
 
 /** The requested node, if the caller may open a shell on it. */
 function nodeFor(call: Call): string {
-  if (call.tokenid !== undefined && !isAtLeast(call.world.release, '9.2'))
+  if (call.tokenid !== undefined && !isAtLeast(call.world.release, '9.2')) {
     die(`value '${call.user}' does not look like a valid user name`)
+  }
   const command = call.text('cmd') ?? 'login'
   if (command !== 'login' && !call.isRootPam) die('only root@pam can run this command')
   const node = placeOf(call)
-  if (node !== call.node && !call.world.store.of('nodes').get(node)?.resolves)
+  if (node !== call.node && !call.world.store.of('nodes').get(node)?.resolves) {
     die(`hostname lookup '${node}' failed - failed to get address info for: ${node}: Name or service not known`)
+  }
   return node
 }
 

@@ -13,8 +13,9 @@ export function nodeExecuteRoutes(routes: Routes): Routes {
   return {
     async 'POST /nodes/{node}/execute'(call) {
       const answers: Json[] = []
-      for (const command of JSON.parse(call.required('commands')) as readonly Command[])
+      for (const command of JSON.parse(call.required('commands')) as readonly Command[]) {
         answers.push(await execute(call, routes, command))
+      }
       return answers
     },
   }
@@ -25,8 +26,9 @@ async function execute(call: Call, routes: Routes, {method, path, args = {}}: Co
   try {
     const found = world.schema.match(method, path) ?? die(`no handler for '${path}'`)
     const handler = routes[`${method} ${found.template}`] ?? die(`no handler for '${path}'`)
-    for (const name of Object.keys(args))
+    for (const name of Object.keys(args)) {
       if (Object.hasOwn(found.pathParams, name)) paramError({[name]: 'duplicate parameter'})
+    }
     const raw: Params = {...args, ...found.pathParams}
     frontDoorChecks.checkPermission(found.method, user, raw, world)
     const params = frontDoorChecks.validate(found.method, raw)

@@ -36,8 +36,9 @@ export const nodeNetworkRoutes: Routes = {
     const interfaces = interfacesOf(world, node)
     if (interfaces.has(iface)) paramError({iface: 'interface already exists'})
     const value = wantedInterface(call, interfaces, iface)
-    if (call.required('type').startsWith('OVS'))
+    if (call.required('type').startsWith('OVS')) {
       die("Open VSwitch is not installed (need package 'openvswitch-switch')")
+    }
     stageInterfaces(world, node, new Map([...interfaces, [iface, value]]))
     return null
   },
@@ -133,8 +134,9 @@ function splitCidr(value: {[key: string]: Json}, suffix: '' | '6'): void {
   const [cidr, address, netmask] = [`cidr${suffix}`, `address${suffix}`, `netmask${suffix}`]
   const given = value[cidr]
   if (typeof given !== 'string' || given === '') return
-  for (const part of [address, netmask])
+  for (const part of [address, netmask]) {
     if (value[part] !== undefined) paramError({[part]: `${part} conflicts with ${cidr}`})
+  }
   const [host, length] = given.split('/')
   value[address] = host!
   value[netmask] = length!

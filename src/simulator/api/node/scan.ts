@@ -42,16 +42,18 @@ export const nodeScanRoutes: Routes = {
   [`GET ${BASE}/cifs`](call) {
     const server = call.required('server')
     const shares = onServer(call, 'cifs', server)
-    if (shares.length === 0)
+    if (shares.length === 0) {
       die(`cifs scan error: do_connect: Connection to ${server} failed (Error NT_STATUS_HOST_UNREACHABLE)`)
+    }
     return shares.map(({config}) => ({share: String(config['share']), description: ''}))
   },
 
   [`GET ${BASE}/pbs`](call) {
     const server = call.required('server')
     const stores = onServer(call, 'pbs', server)
-    if (stores.length === 0)
+    if (stores.length === 0) {
       die(`error fetching datastores - 500 Can't connect to ${server}:${call.number('port') ?? 8007}`)
+    }
     return stores.map(({config}) => ({store: String(config['datastore'])}))
   },
 

@@ -44,8 +44,9 @@ export const qemuStatusRoutes: Routes = {
     const {world, node, vmid} = call
     const skiplock = rootOnly(call, 'skiplock')
     rootOnly(call, 'keepActive')
-    if (call.text('migratedfrom') !== undefined && !call.isRootPam)
+    if (call.text('migratedfrom') !== undefined && !call.isRootPam) {
       paramError({migratedfrom: 'Only root may use this option.'})
+    }
     const overrule = overruling(call, 'qemu')
     if (isHaManaged(call, 'qemu', vmid)) return requestHaState(call, 'qemu', vmid, 'stop')
     return call.startTask('qmstop', vmid, async (task) => {
@@ -90,12 +91,14 @@ export const qemuStatusRoutes: Routes = {
     const toDisk = call.flag('todisk') ?? false
     const skiplock = rootOnly(call, 'skiplock')
     const storage = call.text('statestorage')
-    if (storage !== undefined && !toDisk)
+    if (storage !== undefined && !toDisk) {
       paramError({statestorage: "parameter 'statestorage' needs 'todisk' to be set"})
+    }
     requireRunning(requireVm(world, node, vmid))
     if (toDisk && isHaManaged(call, 'qemu', vmid)) die(`VM ${vmid} is managed by HA`)
-    if (toDisk)
+    if (toDisk) {
       return call.startTask('qmsuspend', vmid, (task) => hibernateVm(world, node, vmid, task, {skiplock, storage}))
+    }
     return call.startTask('qmpause', vmid, (task) => pauseVm(world, node, vmid, task, skiplock))
   },
 

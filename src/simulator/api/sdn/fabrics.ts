@@ -25,8 +25,9 @@ export const sdnFabricRoutes: Routes = {
     const fabric = call.required('id')
     return withSdnLock(call, 'delete sdn fabric failed', () => {
       if (!sdnObjects(call.world, 'fabrics').has(fabric)) die(`fabric '${fabric}' does not exist`)
-      for (const key of sdnObjects(call.world, 'fabric_nodes').keys())
+      for (const key of sdnObjects(call.world, 'fabric_nodes').keys()) {
         if (key.startsWith(`${fabric}_`)) call.world.store.of('sdn').delete(`fabric_nodes/${key}`)
+      }
       call.world.store.of('sdn').delete(`fabrics/${fabric}`)
     })
   },

@@ -49,8 +49,9 @@ export const sdnVnetRoutes: Routes = {
       if (vnet['zone'] === undefined) paramError({zone: 'cannot delete zone'})
       if (hasSubnets && vnet['zone'] !== old['zone']) paramError({zone: "can't change zone if subnets exist"})
       checkVnet(world, id, vnet)
-      if (hasSubnets && vnet['vlanaware'] === 1)
+      if (hasSubnets && vnet['vlanaware'] === 1) {
         paramError({vlanaware: 'vlanaware vnet is not compatible with subnets'})
+      }
       world.store.of('sdn').put(`vnets/${id}`, vnet)
     })
   },

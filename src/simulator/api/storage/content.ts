@@ -30,8 +30,9 @@ export const storageContentRoutes: Routes = {
     const storage = call.required('storage')
     const [, number = '', unit = ''] = /^(\d+)([MG]?)$/.exec(call.required('size')) ?? []
     const given = call.required('filename')
-    if (given.includes(':') && given.split(':', 1)[0] !== storage)
+    if (given.includes(':') && given.split(':', 1)[0] !== storage) {
       paramError({filename: `storage ID mismatch (${given.split(':', 1)[0]} != ${storage})`})
+    }
     const name = given.slice(given.indexOf(':') + 1)
     const extension = /\.(raw|qcow2|vmdk)$/.exec(name)?.[1]
     const asked = call.text('format')
@@ -143,8 +144,9 @@ function pathVolume(call: Call): VolumeAddress {
   const volume = call.required('volume')
   const id = call.text('storage')
   const [, prefix] = /^([a-z][\w.-]*):/i.exec(volume) ?? []
-  if (prefix !== undefined && id !== undefined && prefix !== id)
+  if (prefix !== undefined && id !== undefined && prefix !== id) {
     paramError({volume: `storage ID mismatch (${prefix} != ${id})\n`})
+  }
   if (prefix === undefined && id === undefined) paramError({volume: 'no storage ID specified\n'})
   const address = addressOf(call, prefix === undefined ? `${id}:${volume}` : volume)
   const storage = storageOnNode(call.world, address.storage.storage, call.node)
@@ -161,10 +163,13 @@ function removeVolume(world: World, task: Task, {storage, volname, volid}: Volum
     die(`base volume '${volname}' is still in use by linked clones`)
   }
 
-  if (volume) freeVolume(world, volumeKey(volume))
-  else if (storageType(storage.type).layout === 'file')
+  if (volume) {
+    freeVolume(world, volumeKey(volume))
+  } else if (storageType(storage.type).layout === 'file') {
     task.log(`disk image '${pathOf(storage, parsed)}' does not exist`)
-  else die(missingDevice(storage.type, pathOf(storage, parsed), parsed.name))
+  } else {
+    die(missingDevice(storage.type, pathOf(storage, parsed), parsed.name))
+  }
   task.log(`Removed volume '${volid}'`)
 }
 

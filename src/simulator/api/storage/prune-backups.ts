@@ -14,8 +14,9 @@ export const pruneBackupsRoutes: Routes = {
     const storage = call.required('storage')
     const vmid = call.text('vmid')
     const path = `/storage/${storage}`
-    if (vmid === undefined) call.check(path, 'Datastore.Allocate')
-    else if (!call.has(path, 'Datastore.Allocate')) {
+    if (vmid === undefined) {
+      call.check(path, 'Datastore.Allocate')
+    } else if (!call.has(path, 'Datastore.Allocate')) {
       call.check(path, 'Datastore.AllocateSpace')
       call.check(`/vms/${vmid}`, 'VM.Backup')
     }

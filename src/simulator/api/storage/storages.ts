@@ -52,8 +52,9 @@ export const storageRoutes: Routes = {
       const config = updatedConfig(storage, call.params, call.list('delete'))
       world.store.of('storages').put(id, withEsxiLogin(world, {...storage, config}, call.text('password')))
       const lacksPassword = call.list('delete').includes('password')
-      if (storage.type === 'pbs' && (lacksPassword || call.text('password') !== undefined))
+      if (storage.type === 'pbs' && (lacksPassword || call.text('password') !== undefined)) {
         world.store.of('storages').update(id, {lacksPassword})
+      }
       return {storage: id, type: storage.type}
     }
 
@@ -71,8 +72,9 @@ export const storageRoutes: Routes = {
       world.store.of('storages').delete(id)
       removeAcl(world, ({path}) => path === `/storage/${id}`)
       for (const {poolid, storages} of [...world.store.of('pools').values()]) {
-        if (storages.includes(id))
+        if (storages.includes(id)) {
           world.store.of('pools').update(poolid, {storages: storages.filter((other) => other !== id)})
+        }
       }
 
       return null

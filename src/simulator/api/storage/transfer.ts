@@ -34,8 +34,9 @@ export const storageTransferRoutes: Routes = {
     const checksum = call.text('checksum')
     return call.startTask('imgcopy', '', async (task) => {
       task.log(`starting file import from: ${upload.path}`)
-      if (algorithm !== undefined && checksum !== undefined)
+      if (algorithm !== undefined && checksum !== undefined) {
         compareChecksum(task, 'calculating checksum...', upload.digest(algorithm), checksum)
+      }
       const isHere = node === call.node
       const remote = world.node(node)
       const blocked = isHere ? undefined : world.unreachable(call.node, remote)
@@ -69,8 +70,9 @@ export const storageTransferRoutes: Routes = {
       filename: call.required('filename'),
       verb: 'upload',
     })
-    if (compression !== undefined && content !== 'iso')
+    if (compression !== undefined && content !== 'iso') {
       paramError({compression: `decompression not supported for ${content}`})
+    }
     const algorithm = call.text('checksum-algorithm')
     const checksum = call.text('checksum')
     return call.startTask('download', target.filename, async (task) => {
@@ -83,11 +85,13 @@ export const storageTransferRoutes: Routes = {
         },
       )
       await task.sleep(fetched.size / COPY_SPEED)
-      if (algorithm !== undefined && checksum !== undefined)
+      if (algorithm !== undefined && checksum !== undefined) {
         compareChecksum(task, 'calculating checksum...', fetched.digest, checksum)
+      }
       if (compression !== undefined) task.log(`decompressing downloaded file from ${target.path}.tmp to ${target.path}`)
-      if (!hasRoom(world, target.storage, node, fetched.size))
+      if (!hasRoom(world, target.storage, node, fetched.size)) {
         die(`download failed: unable to write '${target.path}': No space left on device`)
+      }
       const image = imageAt(url)
       putFile(world, node, target, {size: fetched.size, ...(image ? {inside: {image}} : inside(target, fetched.head))})
       task.log(`download of '${url}' to '${target.path}' finished`)

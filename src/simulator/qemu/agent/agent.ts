@@ -71,8 +71,9 @@ export async function runCommand(world: World, node: string, vmid: number, comma
 
 /** Perl stores bytes as characters, and fails for characters above 0xFF. */
 function bytesOf(text: string): Buffer {
-  if (/[^\0-\u00FF]/.test(text))
+  if (/[^\0-\u00FF]/.test(text)) {
     die('Wide character in subroutine entry at /usr/share/perl5/PVE/QemuServer/Agent.pm line 1.')
+  }
   return Buffer.from(text, 'latin1')
 }
 

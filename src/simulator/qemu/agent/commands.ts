@@ -58,8 +58,9 @@ export function refusalOf(world: World, {behaviour, vmid, run}: GuestRecord, com
       : {class: 'GenericError', desc: spec.text}
   }
 
-  if (behaviour?.system?.agent === 'restricted' && /^(?:exec|file-)/.test(command))
+  if (behaviour?.system?.agent === 'restricted' && /^(?:exec|file-)/.test(command)) {
     return disabled(command, 'the command is not allowed')
+  }
   return run?.agent?.frozen && !WHILE_FROZEN.has(command)
     ? disabled(command, 'the agent is in frozen state')
     : undefined

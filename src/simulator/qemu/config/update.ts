@@ -138,8 +138,9 @@ function checkKeys(
 
   for (const key of deletions) {
     if (options[key] !== undefined) paramError({delete: `you can't use '-${key}' and -delete ${key}' at the same time`})
-    if (reverts.includes(key))
+    if (reverts.includes(key)) {
       paramError({revert: `you can't use '-delete ${key}' and '-revert ${key}' at the same time`})
+    }
     if (!optionExists(world, key)) paramError({delete: `unknown option '${key}'`})
   }
 }
@@ -225,13 +226,15 @@ async function applyChange(call: Call, change: Change, progress: Progress, task?
   const warn = (text: string): void => (task ? task.log(text) : undefined)
   const order = new BootOrder(loadVm(world, node, vmid), change.deletions.includes('boot'))
   for (const key of change.deletions) planDeletion(call, change, key, {order, warn, upid})
-  for (const [key, value] of Object.entries(change.options))
+  for (const [key, value] of Object.entries(change.options)) {
     await planValue(call, change, key, value, {order, progress, upid})
+  }
   dropUnchanged(call, upid)
   const guest = loadVm(world, node, vmid)
   if (!guest.pending) return
-  if (guest.run) hotplug(call, guest)
-  else {
+  if (guest.run) {
+    hotplug(call, guest)
+  } else {
     updateVm(world, guest, {}, upid)
     applyPending(world, guest)
   }

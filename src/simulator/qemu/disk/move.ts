@@ -209,8 +209,9 @@ function reassign(call: Call, targetId: number): string {
     }
 
     const volume = findVolume(world, source.drive.file, node)
-    if (!volume || !volumeSupports(world, volume, 'rename'))
+    if (!volume || !volumeSupports(world, volume, 'rename')) {
       die(`Can't reassign disk '${key}' as the storage does not support it`)
+    }
     return {source, target}
   }
 

@@ -117,8 +117,9 @@ function applySeed(world: World, guest: GuestRecord, seed: Seed, isOnline: boole
   }
 
   const failed = scripts.filter(({text}) => (isInstaller(text) ? !hadAgent && !installsAgent : scriptFails(text)))
-  if (failed.some(({text}) => isInstaller(text)))
+  if (failed.some(({text}) => isInstaller(text))) {
     messages.push(`E: Unable to locate package ${AGENT_PACKAGE}`, AGENT_INSTALL_FAILED)
+  }
   if (failed.length > 0) {
     const names = failed.map(({name}) => name).join(',')
     const message = `Runparts: ${failed.length} failures (${names}) in ${scripts.length} attempted commands`

@@ -56,8 +56,9 @@ export class NodeArchives {
       this.#listed.delete(name)
     }
 
-    for (const volume of volumes.values())
+    for (const volume of volumes.values()) {
       if (volume.content === 'backup' && !this.#listed.has(fileName(volume))) this.#list(volume, this.#write(volume))
+    }
     const arrived = this.names().filter((name) => !name.endsWith('.tmp') && !this.#listed.has(name))
     for (const name of arrived) this.#list(this.#read(name), name)
     return arrived

@@ -139,13 +139,16 @@ async function lost(options: SimulatorClientOptions, load: Load): Promise<string
     (await get('/pools')).data.map(({poolid, comment}: {poolid: string; comment?: string}) => [poolid, comment]),
   )
   for (const [poolid, known] of load.pools) compare(`pool ${poolid}`, known, pools.get(poolid))
-  for (const [vmid, known] of load.descriptions)
+  for (const [vmid, known] of load.descriptions) {
     compare(`the description of ${vmid}`, known, (await get(`/nodes/pve1/qemu/${vmid}/config`)).data?.description)
+  }
   for (const [upid, vmid] of load.creations) {
     const {status, data} = await get(`/nodes/pve1/tasks/${encodeURIComponent(upid)}/status`)
-    if (status !== 200 || data.status !== 'stopped') missing.push(`${upid} is ${status} ${data?.status}`)
-    else if (data.exitstatus === 'OK' && (await get(`/nodes/pve1/qemu/${vmid}/config`)).status !== 200)
+    if (status !== 200 || data.status !== 'stopped') {
+      missing.push(`${upid} is ${status} ${data?.status}`)
+    } else if (data.exitstatus === 'OK' && (await get(`/nodes/pve1/qemu/${vmid}/config`)).status !== 200) {
       missing.push(`${vmid} was created and is gone`)
+    }
   }
 
   load.creations.clear()

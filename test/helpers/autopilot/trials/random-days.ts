@@ -101,13 +101,15 @@ class World {
     this.storage.onStore = (replica) => {
       this.made.push(replica)
       this.completedAt.set(replica, this.now)
-      if (replica.contents.revision === undefined)
+      if (replica.contents.revision === undefined) {
         this.broken.push(`${replica.service} was backed up in the middle of a restore`)
+      }
     }
     this.storage.onDelete = ({isCorrupt, receipt, service}) => {
       const newer = this.storage.of(service).filter((other) => !other.isCorrupt && other.receipt.time > receipt.time)
-      if (!isCorrupt && newer.length < KEPT)
+      if (!isCorrupt && newer.length < KEPT) {
         this.broken.push(`${receipt.id} was deleted, and only ${newer.length} newer intact backups are left`)
+      }
     }
   }
 
@@ -281,8 +283,9 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     },
   ]
   serve()
-  for (let count = random.between(6, 22); count > 0; count--)
+  for (let count = random.between(6, 22); count > 0; count--) {
     world.at(START + random.between(10, 170) * MINUTE, random.pick(acts))
+  }
   await world.until(START + 4.4 * HOUR)
   world.setCalm(false)
   await checkPromise(world)
@@ -323,10 +326,11 @@ async function checkPromise(world: World): Promise<void> {
     const restored = await chooseBackup(autopilot, service)
       .andThen((backup) => openBackup(autopilot, service, backup))
       .andThen(readPayload)
-    if (restored.isErr() || restored.value !== latest?.contents)
+    if (restored.isErr() || restored.value !== latest?.contents) {
       world.broken.push(
         `${service.name} is ok at ${new Date(world.now).toISOString()}, but its latest backup does not come back`,
       )
+    }
   }
 
   world.processes.delete(command)

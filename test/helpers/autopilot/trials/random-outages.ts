@@ -94,9 +94,11 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
         const mood = moods.get(name)
         if (mood === 'works' || mood === 'late') receive(name, message, seen)
         // After a lost response, a duplicate alert is better than none.
-        if (mood !== 'off')
-          for (const {service} of message.notifications)
+        if (mood !== 'off') {
+          for (const {service} of message.notifications) {
             doubts[mood === 'works' ? 'delete' : 'add'](`${name} ${service}`)
+          }
+        }
         return mood === 'works' ? ok(undefined) : err(failure(mood === 'off' ? 'unreachable' : 'outcome-unknown', 'no'))
       },
     }
@@ -181,8 +183,9 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
     if (die.chance(0.2)) change()
     if (die.chance(0.1)) daemon = start(meanwhile)
     if (die.chance(0.1)) await check()
-    for (const name of CHANNELS)
+    for (const name of CHANNELS) {
       if (die.chance(0.15)) moods.set(name, die.pick(['late', 'lost', 'off', 'works', 'works']))
+    }
     await step(at)
   }
 

@@ -37,8 +37,9 @@ describe('the way back to ok: a deployed autopilot', () => {
     },
     async follow(advice) {
       await advice.run('autopilot deploy')
-      for (const storage of ['nas', 'pbs'])
+      for (const storage of ['nas', 'pbs']) {
         expect(lab.privilegesOn(`/storage/${storage}`), storage).to.include('Datastore.AllocateSpace')
+      }
     },
     restoreFlags: ['--as', 'clone'],
   })

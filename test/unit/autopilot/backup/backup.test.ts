@@ -39,8 +39,9 @@ describe('the backup job', () => {
     const {checksum, id, sizeBytes} = replicas()[1]!.receipt
     const at = lab.clock.now() + 1
     catalog.observe(lab.target(), id, {kind: 'damaged', at, message: 'wrong contents', isStoredWrong: true})
-    for (let read = 1; read <= 30; read++)
+    for (let read = 1; read <= 30; read++) {
       catalog.observe(lab.target(), id, {kind: 'read', at: at + read, sizeBytes, ...defined({checksum})})
+    }
     expect(assess(replicas()[1]!).condition).to.equal('damaged')
     expect(intactParent(replicas())).to.equal(undefined)
     const {run} = await lab.night()

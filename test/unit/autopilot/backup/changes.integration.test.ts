@@ -71,8 +71,9 @@ describe('random nights and acknowledgements', () => {
           if (action > 2) service.fill(album, 12, night * 100)
           const before = service.opened.length
           service.backUp()
-          if (action === 2 && paths.length >= 10)
+          if (action === 2 && paths.length >= 10) {
             expect(service.opened.length, `seed ${seed}, night ${night}`).to.equal(before + 1)
+          }
           service.acknowledge(() => mood() < share)
         }
         return service.opened.map(({message, openedAt}) => `${openedAt} ${message}`)

@@ -54,7 +54,7 @@ const WORDINGS: Record<string, (message: string) => string> = {
 describe('alerts do not depend on wording', () => {
   afterEach(() => sinon.restore())
 
-  for (const [name, reword] of Object.entries(WORDINGS))
+  for (const [name, reword] of Object.entries(WORDINGS)) {
     it(`doctor sends the same alerts with ${name}`, async () => {
       const autopilot = new StubAutopilot({database: await memoryDatabase(), connect: async () => ok({})})
       const examine = sinon.stub(DoctorService.prototype, 'examine')
@@ -71,11 +71,12 @@ describe('alerts do not depend on wording', () => {
         expect(queued, `run ${index}`).to.deep.equal(alerts)
       }
     })
+  }
 
   it('a finding about backups has the same alert with any message', async () => {
     const autopilot = new StubAutopilot({database: await memoryDatabase()})
     const stored = {id: 'abc123', service: 'db', subject: '', openedAt: 0}
-    for (const kind of FINDING_CODES)
+    for (const kind of FINDING_CODES) {
       for (const severity of SEVERITIES) {
         const [first, ...others] = Object.values(WORDINGS).map((reword) => ({
           ...findingAlert(autopilot, {
@@ -89,5 +90,6 @@ describe('alerts do not depend on wording', () => {
         }))
         for (const other of others) expect(other).to.deep.equal(first)
       }
+    }
   })
 })

@@ -201,8 +201,9 @@ describe('findings and alerts', () => {
         lab.source().contents = {sizeBytes: Math.ceil(random() * 100) * MIB}
         const {run} = await lab.night()
         if (!isBroken) lastGood = run
-        for (const {id, severity} of lab.findings().filter(() => random() < 0.7))
+        for (const {id, severity} of lab.findings().filter(() => random() < 0.7)) {
           expect(lab.acknowledge(id).isOk()).to.equal(severity === 'notice')
+        }
         expect(lab.status().state).to.equal(isBroken ? 'problem' : 'ok')
         expect(lab.primary.runs('db')).to.include(lastGood)
       }

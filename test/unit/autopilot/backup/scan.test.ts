@@ -125,8 +125,9 @@ describe('scanning a destination', () => {
     ] as const) {
       it(`three archives are reread ${expected} times in 60 days with read_back ${JSON.stringify(readBack)}`, async () => {
         lab.configureBackup({maxAgeMs: 90 * DAY_MS, ...(readBack && {readBack})})
-        for (let age = 0; age < 3; age++)
+        for (let age = 0; age < 3; age++) {
           lab.primary.plant('db', {time: lab.clock.now() - age * DAY_MS, sizeBytes: MIB})
+        }
         await verify(true)
         const before = lab.primary.reads.length
         for (let day = 1; day <= 60; day++) {

@@ -24,8 +24,9 @@ describe('removing and renaming a service in the text of a config file', () => {
       'backup:\n  copies:\n    - {name: a, services: []}\n    - services:\n        []\n      name: nas\n',
     ],
   }
-  for (const [title, [before, after]] of Object.entries(removals))
+  for (const [title, [before, after]] of Object.entries(removals)) {
     it(`removes ${title}`, () => expect(removeService(before, 'a')._unsafeUnwrap()).to.equal(after))
+  }
 
   it('refuses to remove a service whose anchor another service uses', () => {
     const text = 'services:\n  - &base {name: a, type: generic}\n  - {<<: *base, name: b}\n'

@@ -21,8 +21,9 @@ describe('the autopilot config file', () => {
     const file = path.join(folder, 'homelab-autopilot.yaml')
     fs.writeFileSync(file, text, {mode: 0o644})
     fs.mkdirSync(path.join(folder, 'services.d'), {recursive: true})
-    for (const [name, content] of Object.entries(services))
+    for (const [name, content] of Object.entries(services)) {
       fs.writeFileSync(path.join(folder, 'services.d', name), content)
+    }
     return loadAutopilot(environment(), {file, ...OPTIONS})
   }
   const OPTIONS = {timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}}
@@ -189,8 +190,9 @@ describe('the autopilot config file', () => {
       '1:25 hypervisor.hots: is not a known key (did you mean host?)',
     ])
     expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under "services"')
-    for (const text of ['hypervisor: {type: esxi}', 'global: {hypervisor: {type: esxi}}'])
+    for (const text of ['hypervisor: {type: esxi}', 'global: {hypervisor: {type: esxi}}']) {
       expect((await problems(text))[0]).to.contain('use "proxmox"; add an ESXi host under "esxi_hosts"')
+    }
   })
 
   it('reports all config errors at once, each with its position and fix', async () => {
@@ -258,8 +260,9 @@ services:
     const {backup, copies} = (await load(text))._unsafeUnwrap()
     const settings = [backup, ...copies.map((copy) => copy.backup)].map(({readBack}) => readBack)
     expect(settings).to.deep.equal([{share: 0.25}, {share: 0}, undefined])
-    for (const value of ['25', 'often'])
+    for (const value of ['25', 'often']) {
       expect((await problems(`backup: {read_back: ${value}}`)).join()).to.match(/backup\.read_back: .*25% or 50GB/)
+    }
   })
 
   it('lets only one service update a guest', async () => {

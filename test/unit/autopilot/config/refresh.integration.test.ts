@@ -124,13 +124,15 @@ describe('refreshing a config file', () => {
         if (!areAll) text = (await refresh(edits['all']!(text, 0), guests)).text
         for (const {dice, what} of steps) {
           const chosen = guests[dice % Math.max(1, guests.length)]
-          if (what === 'create') guests = [...guests, guest(200 + (dice % 50))].filter(isFirst)
-          else if (what === 'delete') guests = guests.filter((existing) => existing !== chosen)
-          else if (what === 'rename')
+          if (what === 'create') {
+            guests = [...guests, guest(200 + (dice % 50))].filter(isFirst)
+          } else if (what === 'delete') {
+            guests = guests.filter((existing) => existing !== chosen)
+          } else if (what === 'rename') {
             guests = guests.map((existing) =>
               existing === chosen ? guest(existing.vmid, `other-${existing.vmid}`) : existing,
             )
-          else {
+          } else {
             const edited = edits[what]!(text, dice)
             // A user would not keep an edit that makes the file invalid.
             if ((await load(edited)).isOk()) text = edited
@@ -140,8 +142,9 @@ describe('refreshing a config file', () => {
           const {text: after} = await refresh(before, guests)
           const [old, now] = [parse(before) as File, parse(after) as File]
           expect({...now, services: 0}).to.deep.equal({...old, services: 0})
-          for (const service of old.services ?? [])
+          for (const service of old.services ?? []) {
             if (guests.some(({vmid}) => vmid === service.vmid)) expect(now.services).to.deep.include(service)
+          }
           for (const [remark] of before.matchAll(/# remark \d+\./g)) expect(after).to.contain(remark)
           expect((await load(after)).isOk(), after).to.equal(true)
           const listed = new Set(now.services?.map(({vmid}) => vmid))
@@ -172,13 +175,14 @@ describe('refreshing a config file', () => {
     '{root: /mnt/pve/backups}',
     '{storage: not-added-yet}',
     '{storage: offline}',
-  ])
+  ]) {
     it(`a refresh gives no guest its own storage with backup: ${backup}`, async () => {
       storages = [...storages, {...storage('offline', 'b'), available: false}]
       const {text} = await refresh(`backup: ${backup}\n`, [guest(102)])
       expect((parse(text) as File).services).to.deep.equal([{name: 'guest-102', type: 'vm', vmid: 102}])
       expect((await refresh(`backup: ${backup}\nguests: all\n`, [guest(102)])).added).to.deep.equal([])
     })
+  }
 
   it('a refresh comments out deleted guests, unless another setting needs them', async () => {
     const text = [

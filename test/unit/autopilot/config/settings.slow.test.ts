@@ -108,8 +108,9 @@ function inert(schema: Schema, path: string, place: Place): string[] {
   return Object.entries(properties).flatMap(([key, inner]) => {
     const name = `${at}.${key}`
     if (isElsewhere(name) || isRequiredSecret(name)) return []
-    if (JSON.stringify(inner).includes('"properties"'))
+    if (JSON.stringify(inner).includes('"properties"')) {
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
+    }
     return (CONTEXTS[at] ?? [{}]).flatMap((context) => {
       const siblings = Object.fromEntries(
         Object.entries({...base, ...context}).filter(([otherKey]) => otherKey !== key),

@@ -21,8 +21,9 @@ describe('free space in a backup folder', () => {
       'a/1.json': 100,
       'a/0.tar.zst': 5000,
       'b/2.tar': 1000,
-    }))
+    })) {
       folder.write(name, 'x'.repeat(size))
+    }
     const newest = [`${folder.path}/a/1`, `${folder.path}/b/2`, `${folder.path}/gone/3`]
     withFree(2200)
     expect(lowSpaceProblem(folder.path, newest)).to.equal(undefined)

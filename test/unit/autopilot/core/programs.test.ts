@@ -62,8 +62,9 @@ describe('programs', () => {
     for (const line of [
       ...['false | cat', 'for db in $(false); do echo; done', 'for db in $(false | grep -v x); do echo; done'],
       ...['dump() { for db in $(false); do echo; done; }; dump', 'for db in a $(false | cat); do echo $db; done | cat'],
-    ])
+    ]) {
       expect((await run(line)).isErr(), line).to.equal(true)
+    }
     for (const line of [
       ...[
         'for old in $(ls /nowhere/* 2>/dev/null); do rm $old; done',
@@ -74,11 +75,12 @@ describe('programs', () => {
       ...['for file in $(find /nowhere 2>/dev/null | sort); do rm $file; done', 'echo "$(pidof nothing)"'],
       ...['set +e; for db in $(false); do echo; done', 'echo "$(false)"'],
       ...['newest=$(false) || newest=none', 'echo $(seq 99999 | head -n 1)', 'if ! $(false); then echo; fi'],
-    ])
+    ]) {
       expect(
         (await run(line)).map((text) => text.trimEnd().split('\n').at(-1)),
         line,
       ).to.deep.equal(ok('end'))
+    }
   })
 
   describe('stall detection', () => {
@@ -151,7 +153,7 @@ describe('the file list of an archive', () => {
   for (const [when, read] of [
     ['before', 0],
     ['while', 1],
-  ] as const)
+  ] as const) {
     it(`the listing ends if the archive's reader has ended ${when} it was read`, async () => {
       const listing = new TarListing(() => {})
       const pieces = listing.through(Readable.from([piece, piece]))
@@ -163,4 +165,5 @@ describe('the file list of an archive', () => {
       )
       expect(problem).to.equal('the end of the archive is missing')
     })
+  }
 })

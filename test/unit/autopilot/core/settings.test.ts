@@ -39,8 +39,9 @@ describe('schedules', () => {
     expect(next('03:30', 'Europe/Berlin')).to.equal('2026-02-01T02:30')
     expect(next('30 3 * * *', 'Europe/Berlin')).to.equal('2026-02-01T02:30')
     expect(next('sun 03:30')).to.equal('2026-02-01T03:30')
-    for (const text of ['', 'sometimes', '61 3 * * *', '25:00', '* * *', '0 3 30 2 *', '*-02-30'])
+    for (const text of ['', 'sometimes', '61 3 * * *', '25:00', '* * *', '0 3 30 2 *', '*-02-30']) {
       expect(isSchedule(text), text).to.equal(false)
+    }
     expect(isSchedule('0 3 29 2 *')).to.equal(true)
   })
 })

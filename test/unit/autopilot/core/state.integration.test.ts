@@ -71,8 +71,9 @@ describe('disk writes of the daemon', () => {
     database.run(`${steps} insert into hours select ? - step * 3600000, id, 60, 0, 180 from steps, health`, 2160, hour)
 
     const {pages, transactions} = await writesOf(() => {
-      for (let check = 0; check < 60 * NAMES.length; check++)
+      for (let check = 0; check < 60 * NAMES.length; check++) {
         record(result(NAMES[check % NAMES.length]!, START + check * 300))
+      }
       health.flush()
     })
     expect(transactions).to.be.at.most(61)

@@ -293,8 +293,9 @@ describe('archive folders', () => {
         fs.writeFileSync(lab.at('victim'), victim, {mode: 0o600})
         fs.writeFileSync(file('x'), 'evil')
         fs.mkdirSync(lab.at('usb/photos'), {recursive: true})
-        for (const suffix of ['x.part', 'tar.gz.part', 'files.gz.part', 'json.part', 'json'])
+        for (const suffix of ['x.part', 'tar.gz.part', 'files.gz.part', 'json.part', 'json']) {
           link(lab.at('victim'), file(suffix, 'usb'))
+        }
         await succeeded(copy(original))
         expect(fs.readFileSync(lab.at('victim'))).to.deep.equal(victim)
         expect(lab.names('usb')).to.deep.equal(COMPLETE)

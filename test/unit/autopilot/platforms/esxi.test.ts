@@ -102,8 +102,9 @@ describe('ESXi disk descriptors', () => {
     ]
     const resolve = (name: string) => resolvePath(name, from, datastores)
     expect(resolve('../base/a.vmdk')).to.deep.equal({datastore: 'ssd', path: 'base/a.vmdk'})
-    for (const name of ['../../a', '/etc/shadow', '/vmfs/volumes/5e/../../../a', '/vmfs/volumes/5e2/a'])
+    for (const name of ['../../a', '/etc/shadow', '/vmfs/volumes/5e/../../../a', '/vmfs/volumes/5e2/a']) {
       expect(resolve(name), name).to.equal(undefined)
+    }
   })
 })
 

@@ -130,8 +130,9 @@ describe('a new libvirt VM from a backup', () => {
       ['<domain type="lxc"/>', {}, 'type lxc'],
       ['<domain>', {}, 'is invalid'],
     ]
-    for (const [xml, files, message] of cases)
+    for (const [xml, files, message] of cases) {
       expect((await convert(xml, files))._unsafeUnwrapErr().message).to.contain(message)
+    }
   })
 
   it('a restored libvirt VM gets its own backing chain, without the overridden backing files', async () => {

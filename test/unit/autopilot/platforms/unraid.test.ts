@@ -61,8 +61,9 @@ describe('the state of an Unraid server', () => {
   }
 
   it('a parity check that is running, was cancelled or has never run changes no state', () => {
-    for (const variables of [{mdResyncPos: '8'}, {sbSynced2: '0'}, {sbSyncExit: '-4'}, {sbSynced: '0'}])
+    for (const variables of [{mdResyncPos: '8'}, {sbSynced2: '0'}, {sbSyncExit: '-4'}, {sbSynced: '0'}]) {
       expect(componentsOf(stateOf({variables}))?.at(-1)).to.deep.equal({name: 'parity check', isPending: true})
+    }
   })
 
   it('an array that is not available is the only problem, and names its failed disks', () => {
@@ -221,8 +222,9 @@ describe('the templates of Unraid', () => {
         {template: {...template, text: '<Container>'}},
         {autostart: {after: ['a\nb']}},
         {autostart: {after: [], waitSeconds: '1; reboot'}},
-      ])
+      ]) {
         expect(await outcomeOf(changes), JSON.stringify(changes)).to.equal('refused')
+      }
     } finally {
       fs.rmSync(folder, {recursive: true})
     }

@@ -59,7 +59,7 @@ describe('single files in backups', () => {
     return new StubAutopilot({database: await memoryDatabase(), drivers, programs})
   }
 
-  for (const prefix of ['./', '', '/'])
+  for (const prefix of ['./', '', '/']) {
     it(`restores one folder from an archive whose names begin with "${prefix}photos"`, async () => {
       const folder = path.join(home, 'out')
       const plan = planPathRestore(await autopilotWith(prefix), PHOTOS, BACKUP, {folder, wanted: 'trip'})
@@ -67,6 +67,7 @@ describe('single files in backups', () => {
       expect(fs.readdirSync(folder, {recursive: true})).to.have.members(['trip', 'trip/1.jpg', 'trip/2.jpg'])
       expect(fs.readFileSync(`${folder}/trip/2.jpg`).equals(fs.readFileSync(home + NAMES[2]))).to.equal(true)
     })
+  }
 
   it('completes a download while another run deletes leftover temporary folders', async () => {
     const autopilot = await autopilotWith('./')

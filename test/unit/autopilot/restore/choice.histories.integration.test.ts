@@ -108,8 +108,9 @@ class Home extends JobLab {
     if (event === 'add') this.#files = [...before, ...this.#photos(`/srv/${now}`, 1)]
     if (event === 'delete') this.#files = before.filter(({path}) => !path.startsWith('/srv/old/'))
     if (event === 'wipe') this.#files = before.filter(({path}) => !/^\/srv\/(?:old|new)\//.test(path))
-    if (event === 'encrypt')
+    if (event === 'encrypt') {
       this.#files = before.map((file) => ({...file, modifiedAt: now / 1000, sha256: `${file.path} ${now}`}))
+    }
     if ((event === 'wipe' || event === 'encrypt') && hasMostFiles) this.#intact ??= before
     if (event === 'repair') this.#files = this.#intact ?? before
     if (event === 'repair' || event === 'ack') this.#intact = undefined

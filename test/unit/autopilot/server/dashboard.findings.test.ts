@@ -372,8 +372,9 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding({...PROBLEM, code: 'backup-too-old'})
     autopilot.catalog.saveFinding({...PROBLEM, id: 'ccc333', service: 'git'})
     expect(await get('/services/db')).not.to.contain('finding=bbb222')
-    for (const id of ['bbb222', 'ccc333'])
+    for (const id of ['bbb222', 'ccc333']) {
       expect((await request(`/services/db/do/acknowledge?finding=${id}`)).status, id).to.equal(404)
+    }
   })
 
   it('the alerts page offers each button only for the findings that it applies to', async () => {

@@ -178,7 +178,7 @@ describe('dashboard', () => {
   }
 
   describe('without the token', () => {
-    for (const path of ['/', '/assets/script.js', '/assets/style.css', '/services/db', '/none'])
+    for (const path of ['/', '/assets/script.js', '/assets/style.css', '/services/db', '/none']) {
       it(`${path} is the login page`, async () => {
         for (const headers of [{}, {Cookie: 'homelab=wrong'}, {Cookie: `homelab=${TOKEN}`}]) {
           const answer = await ask(path, headers)
@@ -189,8 +189,9 @@ describe('dashboard', () => {
             .and.not.match(/(?:href|src)="\/assets\//)
         }
       })
+    }
 
-    for (const path of ['/metrics', '/api/v1/services', '/api/v1/events'])
+    for (const path of ['/metrics', '/api/v1/services', '/api/v1/events']) {
       it(`${path} says how to log in`, async () => {
         const answer = await ask(path, {Authorization: `Bearer ${TOKEN}x`})
         expect(answer.status).to.equal(401)
@@ -198,6 +199,7 @@ describe('dashboard', () => {
           .to.contain('wrong token')
           .and.not.contain(TOKEN)
       })
+    }
   })
 
   it('takes the token from the address or the form, and leaves no trace of it there', async () => {
@@ -335,8 +337,9 @@ describe('dashboard', () => {
       ['192.168.1.5:8417', 200],
       ['[fd00::5]:8417', 200],
       ['evil.example:8417', 403],
-    ] as const)
+    ] as const) {
       expect((await ask('/', {...bearer, Host})).status).to.equal(status)
+    }
   })
 
   it('shows texts of others as texts', async () => {
@@ -398,10 +401,11 @@ describe('dashboard', () => {
     state.addRun('dated', 'backup', ['db'])
     state.startStep('dated', 'db')._unsafeUnwrap()
     state.endStep('dated', 'db', 'ok', result)
-    for (const path of ['services', 'services/db', 'runs', 'runs/dated'])
+    for (const path of ['services', 'services/db', 'runs', 'runs/dated']) {
       expect(await read(`/api/v1/${path}`), path)
         .to.match(/:\d\dZ"/)
         .and.not.match(/\.\d+Z"|"time":"/)
+    }
     const {backups, runs} = JSON.parse(await read('/api/v1/services/db'))
     for (const backup of [backups[0], runs[0].result]) expect(backup.createdAt).to.equal('2026-01-02T03:04:05Z')
     expect(state.step('dated', 'db')?.result).to.deep.equal(result)
@@ -436,8 +440,9 @@ describe('dashboard', () => {
     const {pushUrl} = JSON.parse(await read('/api/v1/services/db')) as {pushUrl: string}
     const {pathname} = new URL(pushUrl)
     expect(await read('/services/db')).to.contain(pathname)
-    for (const page of ['/services/db', '/api/v1/services/db'])
+    for (const page of ['/services/db', '/api/v1/services/db']) {
       expect(await (await ask(page, bearerOf('view'))).text()).not.to.contain('/push/')
+    }
     expect(await read('/services/git')).not.to.contain('/push/')
     const problem = () => own.part(Checker).probe(check)
     expect(await problem()).to.equal(undefined)
@@ -618,10 +623,11 @@ describe('dashboard', () => {
       {state: 'up', responseMs: 20},
       {state: 'down'},
       {state: 'up', responseMs: 30},
-    ].entries())
+    ].entries()) {
       database.transaction(() =>
         health.add([{...subject, ...(result as {state: 'up'}), checkedAt: NOW}], NOW - ago * 60_000),
       )
+    }
     const page = await read('/services/db')
     expect(page).to.contain('Health checks since 31 Jan 2026, 11:58: 1 failed')
     expect(page).to.contain('11:58: 30 ms').and.contain('11:59: failed').and.contain('12:00: 20 ms')
@@ -660,8 +666,9 @@ describe('dashboard', () => {
       '{"kind": 1}',
       '{"kind": "backup", "services": "db"}',
       '{"kind": "update", "services": []}',
-    ])
+    ]) {
       expect((await post(body))[0], body).to.equal(400)
+    }
     expect((await post(' '.repeat(65 * 1024)))[0]).to.equal(413)
     expect(started).to.have.length(2)
   })
@@ -708,8 +715,9 @@ describe('dashboard', () => {
     app = dashboard(newAutopilot({settings, state, health}), site)
     const page = await read('/configuration')
     expect([...page.matchAll(/<b>(\w+):<\/b>/g)].map(([, key]) => key)).to.have.members(sections)
-    for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired', 'esxi_host: esx1'])
+    for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired', 'esxi_host: esx1']) {
       expect(page).to.contain(value)
+    }
     expect(page).not.to.contain('secret-')
   })
 

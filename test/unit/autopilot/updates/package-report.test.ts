@@ -111,11 +111,13 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
       '\n'.repeat(long),
       ': '.repeat(long),
       'Inst a [\n'.repeat(long),
-    ])
-      for (const manager of ['apk', 'apt', 'dnf'] as const)
+    ]) {
+      for (const manager of ['apk', 'apt', 'dnf'] as const) {
         expect(
           readPackages(manager, `== lists\nE: ${line}\n== updates\n ${line}\n== end 0\n== all\n${line}`).isOk(),
         ).to.equal(true)
+      }
+    }
     const kept = 'Skipping packages\n a noarch 1 b 1 k\n Problem: x candidate for package a-1\n'
     expect(readPackages('dnf', `== updates\n${kept}${'\n'.repeat(long)}`).isOk()).to.equal(true)
   })
@@ -131,8 +133,9 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
       ['dnf', '== updates\nError: No space left on device\n== end 1', 'Error: No space left on device'],
       ['apk', '== updates\nERROR: Unable to lock database\n== end 99', 'ERROR: Unable to lock database'],
       ['apk', '== updates\n== end 1', 'updates ended with exit code 1'],
-    ] as const)
+    ] as const) {
       expect(readPackages(manager, text)._unsafeUnwrapErr().message).to.equal(`cannot check for updates: ${problem}`)
+    }
     expect(read('dnf', '== updates\nNothing to do.\n== end 0')).to.deep.equal([])
   })
 })

@@ -128,7 +128,7 @@ describe('update runs', () => {
     for (const [hours, impact] of [
       [0, 'Missed updates: db. The autopilot retries them automatically until the update window ends.'],
       [1, 'Missed updates: db.'],
-    ] as const)
+    ] as const) {
       it(`promises retries only within the window, if the quorum is lost after ${hours} h`, async () => {
         const retry = await meetLock()
         const queue = sinon.spy(lab.autopilot.outbox, 'queue')
@@ -140,6 +140,7 @@ describe('update runs', () => {
         await retry()
         sinon.assert.calledWithMatch(queue, {impact})
       })
+    }
 
     it('does not hide an earlier update that failed', async () => {
       const apply = sinon.stub(updater, 'apply').resolves(fail('task-failed', 'disk full'))

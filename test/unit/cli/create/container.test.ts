@@ -73,8 +73,9 @@ describe('container settings from flags and files', () => {
     expect(full.setup.nets).to.have.length(1)
     expect(full.layers.requested).to.deep.equal({bridge: 'vmbr1'})
     expect(request({nets: ['none']})._unsafeUnwrap().setup.netless).to.equal(true)
-    for (const nets of [['ip=dhcp'], ['none']])
+    for (const nets of [['ip=dhcp'], ['none']]) {
       expect(request({nets, ip: 'dhcp'})._unsafeUnwrapErr().message).to.contain('describe the same NIC')
+    }
   })
 
   it('accepts a list of features, including nesting', () => {

@@ -30,8 +30,9 @@ describe('the documentation of guest files', () => {
     for (const noun of ['vm', 'lxc']) {
       const schema = schemaOf(noun)
       expect(schema.safeParse([{name: 'web', template: 9000, onBoot: 'yes', cores: 2}]).success).to.equal(true)
-      for (const wrong of [{memroy: 1}, {cores: 'two'}, {onBoot: 'maybe'}, 'web'])
+      for (const wrong of [{memroy: 1}, {cores: 'two'}, {onBoot: 'maybe'}, 'web']) {
         expect(schema.safeParse(wrong).success, JSON.stringify(wrong)).to.equal(false)
+      }
     }
   })
 })

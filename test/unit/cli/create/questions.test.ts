@@ -204,12 +204,13 @@ describe('the prompts for a new guest', () => {
     ],
     ['--gateway', ['192.0.2.1'], ['192.0.2.1/24', 'x'], 'enter an IP address'],
   ]
-  for (const [key, good, bad, message] of checks)
+  for (const [key, good, bad, message] of checks) {
     it(`take ${good.join(' or ')} as ${key}, but not ${bad.join(' or ')}`, () => {
       const {check} = questionFor(all, key)
       expect(good.map((text) => check?.(text, {}))).to.deep.equal(good.map(() => undefined))
       expect(bad.map((text) => check?.(text, {}))).to.deep.equal(bad.map(() => message))
     })
+  }
 
   it('the prompts describe their choices', async () => {
     const details = async (key: string) =>

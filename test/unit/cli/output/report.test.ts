@@ -72,8 +72,9 @@ describe('results for several targets', () => {
     ['two reasons', [failed('a', 'refused'), failed('b', 'not-found')], 2, 9],
     ['some that were not started', [failed('a', 'refused')], 2, 9],
   ]
-  for (const [what, done, requested, code] of cases)
+  for (const [what, done, requested, code] of cases) {
     it(`ends with ${code} after ${what}`, () => expect(exitCodeOfResults(done, requested)).to.equal(code))
+  }
 
   it('the summary counts all targets, including those that were not started', () => {
     const done = [ok('a'), failed('b', 'refused')]

@@ -19,8 +19,13 @@ describe('ranks and short forms', () => {
   })
 
   it('pipes, --wide and --columns get all columns in their long forms', async () => {
-    for (const more of [{}, {terminalWidth: 40, wide: true}, {terminalWidth: 40, columns: ['name', 'minor', 'major']}])
+    for (const more of [
+      {},
+      {terminalWidth: 40, wide: true},
+      {terminalWidth: 40, columns: ['name', 'minor', 'major']},
+    ]) {
       expect(await table(more)).to.match(/n +1 +2\n$/)
+    }
   })
 
   it('the note about hidden columns stays on one line', () => {
@@ -54,9 +59,10 @@ describe('a table on a narrow terminal', () => {
     [46, [4, 40]],
     [45, [4, 60]],
   ]
-  for (const [maxWidth, shown] of cases)
+  for (const [maxWidth, shown] of cases) {
     it(`has columns of ${shown.join(', ')} in ${maxWidth}: a sentence keeps more than a note`, () =>
       expect(widths(messages, columns, maxWidth)).to.deep.equal(shown))
+  }
 
   it('shows an optional identifier whole or not at all', () => {
     const row = {name: 'web', volume: 'v'.repeat(40), user: 'u'.repeat(20)}
@@ -74,9 +80,10 @@ describe('a table on a narrow terminal', () => {
     ['日本語', 5, '日本…', '日…語'],
     ['日本語', 4, '日…', '…語'],
   ]
-  for (const [text, width, end, middle] of cuts)
+  for (const [text, width, end, middle] of cuts) {
     it(`shortens ${text} to ${width}`, () =>
       expect([truncate(text, width), truncateMiddle(text, width)]).to.deep.equal([end, middle]))
+  }
 })
 
 describe('table contents', () => {

@@ -23,10 +23,11 @@ describe('suggested commands in the output', () => {
   }
 
   it('control characters in a command are escaped', () => {
-    for (const width of [80, undefined])
+    for (const width of [80, undefined]) {
       expect(wrapProse(homelab`context use ${'a\r\n\u001B[2J'}`, width).trim()).to.equal(
         String.raw`homelab context use 'a\x0d\n\x1b[2J'`,
       )
+    }
   })
 
   it('a footnote with a command is printed below its table, once', async () => {

@@ -11,10 +11,11 @@ describe('the browser', () => {
     ['darwin', {}, ['open']],
     ['darwin', {SSH_CONNECTION: '::1 50000 ::1 22'}, []],
     ['win32', {}, ['rundll32', 'url.dll,FileProtocolHandler']],
-  ] as const)
+  ] as const) {
     it(`is ${expected[0] ?? 'missing'} on ${platform} with ${JSON.stringify(env)}`, () => {
       expect(browserCommand({env, platform})).to.deep.equal(expected)
     })
+  }
 
   it('reports a program that is not installed', async () => {
     expect(await openBrowser('https://pve/', {env: {BROWSER: '/no/browser'}, platform: 'linux'})).to.equal(false)

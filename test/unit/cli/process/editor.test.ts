@@ -30,10 +30,11 @@ describe('editing text in an editor', () => {
     ['"vi', 'unclosed quote in editor command ""vi"'],
     ['', 'cannot open an editor: not a terminal'],
   ]
-  for (const [editor, message] of failures)
+  for (const [editor, message] of failures) {
     it(`the text is unchanged with ${editor || 'none'}`, async () => {
       expect((await edit({EDITOR: editor}))._unsafeUnwrapErr().message).to.equal(message)
     })
+  }
 
   it('the default editor on Windows is Notepad, started by the shell', async () => {
     const folder = new ConfigFolder()
@@ -46,7 +47,8 @@ describe('editing text in an editor', () => {
   })
 
   it('the default editor needs a terminal on stdin and stdout', async () => {
-    for (const terminal of [[true, false] as const, [false, true] as const])
+    for (const terminal of [[true, false] as const, [false, true] as const]) {
       expect((await edit({}, [...terminal]))._unsafeUnwrapErr().kind).to.equal('usage')
+    }
   })
 })

@@ -57,12 +57,16 @@ describe('fetching text from the web', () => {
 
   it('missing, oversized, truncated and slow responses are failures', async () => {
     const url = await serve(({url: at}, response, socket) => {
-      if (at === '/other') socket.write('HTTP/1.1 101 No\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n')
-      else if (at === '/long') response.end(Buffer.alloc(5 * 2 ** 20, 65))
-      else if (at === '/cut') {
+      if (at === '/other') {
+        socket.write('HTTP/1.1 101 No\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n')
+      } else if (at === '/long') {
+        response.end(Buffer.alloc(5 * 2 ** 20, 65))
+      } else if (at === '/cut') {
         response.writeHead(200, {'content-length': 100})
         response.write('aa', () => socket.destroy())
-      } else if (at !== '/late') response.writeHead(at === '/no' ? 404 : 503).end()
+      } else if (at !== '/late') {
+        response.writeHead(at === '/no' ? 404 : 503).end()
+      }
     })
     expect(await outcome(`${url}/no`)).to.equal('not-found: cannot read /no: server returned 404')
     expect(await outcome(`${url}/down`)).to.equal('protocol-error: cannot read /down: server returned 503')

@@ -97,10 +97,11 @@ describe('console streams', () => {
       // Some pseudo-terminals have none.
       [screen(0, 24), narrow, undefined],
       [screen(80, 0), narrow, undefined],
-    ] as const)
+    ] as const) {
       await withStreams({stdout, stderr}, () => {
         expect(processStreams().size()).to.deep.equal(size)
       })
+    }
     let changes = 0
     await withStreams({stdout: wide}, () => {
       const unsubscribe = processStreams().onResize(() => changes++)

@@ -75,7 +75,8 @@ describe('a limited input', () => {
     [6, 'abcdef'],
     [9, 'abcdef'],
   ]
-  for (const [maxBytes, text] of cases)
+  for (const [maxBytes, text] of cases) {
     it(`an input limit of ${maxBytes} reads at most one extra byte`, async () =>
       expect(String((await readBytes(Readable.from(['abc', 'def']), 'x', maxBytes))._unsafeUnwrap())).to.equal(text))
+  }
 })

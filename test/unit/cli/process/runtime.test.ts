@@ -13,8 +13,9 @@ describe('colours', () => {
     [true, {FORCE_COLOR: '0'}, false],
     [true, {FORCE_COLOR: 'false'}, false],
   ]
-  for (const [isTTY, env, wanted] of cases)
+  for (const [isTTY, env, wanted] of cases) {
     it(`colours are ${wanted ? '' : 'not '}used ${isTTY ? 'at a terminal' : 'in a pipe'} with ${JSON.stringify(env)}`, () => {
       expect(wantsColor({isTTY} as OutputStream, env)).to.equal(wanted)
     })
+  }
 })

@@ -86,8 +86,9 @@ describe('SSH keys for a guest', () => {
 
   it('SSH keys are fetched from sites that publish them', async () => {
     const {requested, fetcher} = answering(200, `${KEY}\n`)
-    for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys'])
+    for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys']) {
       expect((await keysFromUrl(source, fetcher))._unsafeUnwrap(), source).to.deep.equal([KEY])
+    }
     expect(requested).to.deep.equal([
       'https://github.com/ann.keys',
       'https://gitlab.com/ann.keys',

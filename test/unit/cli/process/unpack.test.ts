@@ -41,8 +41,9 @@ describe('unpacking without other programs', () => {
     it(`an empty, cut or changed .${format} archive is refused`, async () => {
       const cut = [0, 5, 60, -8, -1].map((end) => archive.subarray(0, end))
       const changed = [0, archive.length - 6].map((at) => archive.with(at, archive[at]! ^ 1))
-      for (const bytes of [...cut, ...changed])
+      for (const bytes of [...cut, ...changed]) {
         expect(await errorOf(unpack(format, inPieces(Buffer.from(bytes))))).to.contain('cannot unpack')
+      }
     })
 
     it(`a failed download of a .${format} archive is not called damage`, async () => {
@@ -66,8 +67,9 @@ describe('unpacking without other programs', () => {
     const data = Buffer.concat([randomBytes(200_000), DATA])
     const archive = gzipSync(data)
     const signed = Buffer.concat([archive, Buffer.from('# fake certificate')])
-    for (const size of [4096, archive.length - 8, archive.length - 3, archive.length, signed.length])
+    for (const size of [4096, archive.length - 8, archive.length - 3, archive.length, signed.length]) {
       expect((await buffer(unpack('gz', inPieces(signed, size)))).equals(data), String(size)).to.equal(true)
+    }
   })
 
   it('the optional fields of a gzip header are skipped', async () => {

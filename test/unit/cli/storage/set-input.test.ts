@@ -25,8 +25,9 @@ describe('the settings of a storage', () => {
   })
 
   it('a storage change may consist of only a secret', () => {
-    for (const flags of [{'password-stdin': true}, {'password-file': 'x'}, {'keyring-file': 'x'}])
+    for (const flags of [{'password-stdin': true}, {'password-file': 'x'}, {'keyring-file': 'x'}]) {
       expect(settingsFrom({...NO_FLAGS, ...flags}, {})._unsafeUnwrap()).to.deep.equal({values: {}, add: {}, remove: []})
+    }
   })
 
   for (const [pairs, hint] of [

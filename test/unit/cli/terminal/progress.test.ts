@@ -105,8 +105,9 @@ describe('progress of long work without a terminal', () => {
   it('parallel steps are printed once each, without percentages or byte counts', () => {
     const {progress, written} = setUp()
     clock.tick(5000)
-    for (const bytes of [1, 2, 3])
+    for (const bytes of [1, 2, 3]) {
       for (const name of ['a', 'b']) progress.update(`upload ${name}`, bytes / 3, `${bytes} B`)
+    }
     expect(written).to.deep.equal(['upload a\n', 'upload b\n'])
   })
 

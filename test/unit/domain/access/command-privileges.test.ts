@@ -21,8 +21,9 @@ const parse = (typed: string) => parseCommandLine(typed.split(' '), COMMANDS)
 describe('a typed command', () => {
   it('a command is found without "homelab" and "proxmox", and by its alias', () => {
     const command = 'proxmox vm create'
-    for (const typed of ['vm create', 'proxmox vm create', 'homelab vm create', 'vm new'])
+    for (const typed of ['vm create', 'proxmox vm create', 'homelab vm create', 'vm new']) {
       expect(parse(typed), typed).to.deep.equal({command, args: [], words: [], options: []})
+    }
     expect(parse('top')?.command).to.equal('top')
     expect(parse('vm strat')).to.equal(undefined)
   })

@@ -103,8 +103,9 @@ describe('the plan of a restore', () => {
   it('maps storages of a container one by one', () => {
     const {parameters} = plan('lxc', container, {storage: storages('nas:fast,thin:slow')})._unsafeUnwrap()
     expect(parameters).to.include({rootfs: 'fast:4', mp0: 'slow:0.5,mp=/data,backup=1', mp2: 'fast:8,mp=/cache'})
-    for (const bad of [['a', 'b'], ['a:b:c'], ['a:'], ['a:b', 'a:c']])
+    for (const bad of [['a', 'b'], ['a:b:c'], ['a:'], ['a:b', 'a:c']]) {
       expect(parseStorageMap(bad)._unsafeUnwrapErr().kind, bad.join()).to.equal('usage')
+    }
   })
 
   it('warns of devices that a VM clone would share with the original', () => {
@@ -142,8 +143,9 @@ describe('the plan of a restore', () => {
   })
 
   it('needs the size of each volume of a container', () => {
-    for (const rootfs of ['nas:a', 'nas:a,size=0'])
+    for (const rootfs of ['nas:a', 'nas:a,size=0']) {
       expect(plan('lxc', {rootfs})._unsafeUnwrapErr().details, rootfs).to.include({reason: 'no-size'})
+    }
   })
 
   it('connects another bridge without the VLANs of the old one', () => {

@@ -56,8 +56,9 @@ describe('retention', () => {
   })
 
   it('retention keeps everything without a positive rule, or with keep-all', () => {
-    for (const rules of ['', 'keep-last=0', 'keep-all=1', 'keep-all=yes,keep-last=0'])
+    for (const rules of ['', 'keep-last=0', 'keep-all=1', 'keep-all=yes,keep-last=0']) {
       expect(marks(week, rules), rules).to.equal('kkkkk')
+    }
     expect(keepsAll({last: 0})).to.equal(true)
     expect(keepsAll({yearly: 1})).to.equal(false)
   })
@@ -111,8 +112,9 @@ describe('retention', () => {
   })
 
   it('refuses invalid rules, and keep-all together with other rules', () => {
-    for (const text of ['keep-last=-1', 'keep-last=x', 'keep-secondly=3', 'last=3', '3', 'keep-last'])
+    for (const text of ['keep-last=-1', 'keep-last=x', 'keep-secondly=3', 'last=3', '3', 'keep-last']) {
       expect(parseRetention(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
+    }
     expect(parseRetention('keep-all=1,keep-last=3')._unsafeUnwrapErr().hint).to.contain('keep-all')
     expect(parseRetention('keep-all=0,keep-last=3').isOk()).to.equal(true)
   })

@@ -76,11 +76,12 @@ describe('a clone', () => {
     ],
     ['of a local container elsewhere', 'local-storage', {source: container, target: 'b', config: {rootfs: 'fast:v'}}],
   ]
-  for (const [title, why, question, guest] of cases)
+  for (const [title, why, question, guest] of cases) {
     it(`${title} is ${why === undefined ? 'possible' : `refused: ${why}`}`, () => {
       const {source = vm, ...more} = question
       const asked = {config: {scsi0: 'nas:v'}, linked: false, ...more, source: {...source, ...guest}}
       const obstacle = cloneObstacle(asked, resources)
       expect(obstacle?.details?.['reason'] ?? obstacle?.kind).to.equal(why)
     })
+  }
 })

@@ -96,8 +96,9 @@ describe('the changes in a clone', () => {
     expect(cloneOptions(requested, template)._unsafeUnwrapErr().message).to.equal('there are two disks for virtio0')
     const failed = checkClone(changes({hardware: hardware({firmware: 'uefi'})}))._unsafeUnwrapErr()
     expect(failed.message).to.contain('--firmware cannot be used for a clone')
-    for (const more of [{secureBoot: true}, {diskless: true}, {netless: true}])
+    for (const more of [{secureBoot: true}, {diskless: true}, {netless: true}]) {
       expect(checkClone(changes({hardware: hardware(more)})).isErr()).to.equal(true)
+    }
   })
 
   it('numbered NICs change those of the template, and add the missing ones', () => {

@@ -35,9 +35,11 @@ const ISO_IMAGES: Readonly<Record<string, readonly string[]>> = {
 }
 
 describe('Windows ISO images', () => {
-  for (const [osType, names] of Object.entries(ISO_IMAGES))
-    for (const name of names)
+  for (const [osType, names] of Object.entries(ISO_IMAGES)) {
+    for (const name of names) {
       it(`${name}: ${osType}`, () => expect(windowsOn(`local:iso/${name}`) ?? 'none').to.equal(osType))
+    }
+  }
 
   it('a Windows ISO needs drivers unless they are already attached', () => {
     const disks = [parseDiskSpec('nas:iso/virtio-win.iso,media=cdrom', 'qemu')._unsafeUnwrap()]

@@ -35,8 +35,9 @@ describe('NIC specifications', () => {
     ['vmbr0,ip=192.0.2.256/24', 'lxc', /invalid value/],
     ['vmbr0,ip=dhcp,gw=192.0.2.1', 'lxc', /gateway \(gw\) needs a static address/],
   ]
-  for (const [text, type, message] of refused)
+  for (const [text, type, message] of refused) {
     it(`refuses "${text}"`, () => expect(refusal(text, type).message).to.match(message))
+  }
 
   it("an invalid NIC lists the valid options in the user's terms", () => {
     const failed = parseNetSpec('vmbr0,vlan=5000', 'qemu')._unsafeUnwrapErr()

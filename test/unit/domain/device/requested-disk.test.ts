@@ -25,7 +25,7 @@ describe('a requested disk', () => {
       (mount) => ['fast:8GiB', {mount}, 'lxc', `invalid mount path "${mount}"`] as const,
     ),
   ] as never
-  for (const [text, more, type, expected] of cases)
+  for (const [text, more, type, expected] of cases) {
     it(`"${text}" ${JSON.stringify(more)} for ${type}: ${expected}`, () => {
       const found = read(text, more, type).match(
         ({options, source, storage}) => {
@@ -37,4 +37,5 @@ describe('a requested disk', () => {
       )
       expect(found).to.equal(expected)
     })
+  }
 })

@@ -51,9 +51,10 @@ describe('config entries', () => {
       {enabled: true, addresses: ['start-address=192.0.2.1,end-address=192.0.2.9']},
     ],
   ]
-  for (const [title, row, fields] of rows)
+  for (const [title, row, fields] of rows) {
     it(`entries are read ${title}`, () =>
       expect(entryFrom(KIND, {thing: 7, ...row})).to.deep.equal({id: '7', ...fields}))
+  }
 
   it("entries are written in the API's format, without secrets", () => {
     const until = new Date(90_061_999)

@@ -42,7 +42,8 @@ describe('cloud images', () => {
     const checksum = parseChecksum(SHA)._unsafeUnwrap()
     expect(checksum.algorithm).to.equal('sha256')
     expect(parseImage('local:import/a.raw', checksum).isErr()).to.equal(true)
-    for (const text of ['sha256:12', 'crc:12345678', 'sha256', `sha512:${SHA}`])
+    for (const text of ['sha256:12', 'crc:12345678', 'sha256', `sha512:${SHA}`]) {
       expect(parseChecksum(text)._unsafeUnwrapErr().kind).to.equal('usage')
+    }
   })
 })

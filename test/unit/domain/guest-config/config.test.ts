@@ -15,9 +15,10 @@ describe('values of a configuration', () => {
     ['lxc', [['lxc.a', '1'], 'b'], 'lxc.a: 1\nb'],
     ['pending', {}, undefined],
   ]
-  for (const [key, raw, value] of read)
+  for (const [key, raw, value] of read) {
     it(`read ${key} ${JSON.stringify(raw)} as ${JSON.stringify(value)}`, () =>
       expect(readConfigValue('qemu', key, raw)).to.equal(value))
+  }
 
   const sent: readonly [key: string, text: string, value: string | undefined][] = [
     ['onboot', 'Yes', '1'],
@@ -35,9 +36,10 @@ describe('values of a configuration', () => {
     ['sshkeys', 'ssh-ed25519 AAAA me', 'ssh-ed25519%20AAAA%20me'],
     ['sshkeys', 'ssh-ed25519%20AAAA', 'ssh-ed25519%20AAAA'],
   ]
-  for (const [key, text, value] of sent)
+  for (const [key, text, value] of sent) {
     it(`send ${key}=${JSON.stringify(text)} ${value === undefined ? 'never' : `as ${value}`}`, () =>
       expect(wireValue('qemu', key, text).unwrapOr(undefined as never)).to.equal(value))
+  }
 
   const pairs: readonly [
     key: string,
@@ -56,7 +58,8 @@ describe('values of a configuration', () => {
     ['net0', 'virtio=AA,bridge=vmbr0', 'bridge=vmbr1,virtio=AA', false],
     ['name', 'web,db', 'db,web', false],
   ]
-  for (const [key, a, b, same] of pairs)
+  for (const [key, a, b, same] of pairs) {
     it(`are ${same ? 'the same' : 'different'}: ${key} ${JSON.stringify(a)} and ${JSON.stringify(b)}`, () =>
       expect(sameConfigValue(key, a, b)).to.equal(same))
+  }
 })

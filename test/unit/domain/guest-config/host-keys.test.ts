@@ -7,8 +7,9 @@ const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'B'.repeat(43)}`
 
 describe('host keys of guests', () => {
   it('only the type and value of a host key are kept', () => {
-    for (const rest of ['', '\r\n', ' root@web\n', ' \u001B[2J', `\n@cert-authority * ${KEY}`])
+    for (const rest of ['', '\r\n', ' root@web\n', ' \u001B[2J', `\n@cert-authority * ${KEY}`]) {
       expect(parseHostKey(KEY + rest)).to.equal(KEY)
+    }
   })
 
   const isDoubted = (address: string, ...ipconfigs: string[]) => {
@@ -48,8 +49,9 @@ describe('host keys of guests', () => {
       `${KEY}$(id)`,
       KEY.slice(0, 40),
       KEY + 'A'.repeat(5000),
-    ])
+    ]) {
       expect(parseHostKey(text), text).to.equal(undefined)
+    }
   })
 
   it('a container that is recreated with its old MAC address is another instance', () => {

@@ -95,10 +95,12 @@ describe('selector', () => {
   })
 
   it('refuses only patterns with catastrophic backtracking', () => {
-    for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*'])
+    for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*']) {
       expect(parseSelector([`name~${bad}`]).isErr(), bad).to.equal(true)
-    for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', 'b(a+)?'])
+    }
+    for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', 'b(a+)?']) {
       expect(parseSelector([`name~${good}`]).isOk(), good).to.equal(true)
+    }
   })
 
   for (const bad of ['web', 'size=3', 'name~(', '']) {

@@ -13,7 +13,8 @@ describe('CPU levels', () => {
   })
 
   it('other CPU types and emulated CPUs need no CPU level', () => {
-    for (const options of [{}, {cpu: 'host'}, {cpu: 'x86-64-v3', kvm: '0'}])
+    for (const options of [{}, {cpu: 'host'}, {cpu: 'x86-64-v3', kvm: '0'}]) {
       expect(requiredCpuLevel(options)).to.equal(undefined)
+    }
   })
 })

@@ -49,10 +49,13 @@ describe('the file format of guests', () => {
       expect(created).to.have.keys(Object.keys(settings))
       for (const [key, value] of Object.entries(settings)) {
         expect(canonical(key, adopted[key]), key).to.equal(canonical(key, value))
-        if (isSlot(type, key)) expect(diskToFile(type, key, created[key]!)).to.deep.equal(diskToFile(type, key, value))
-        else if (key.startsWith('net'))
+        if (isSlot(type, key)) {
+          expect(diskToFile(type, key, created[key]!)).to.deep.equal(diskToFile(type, key, value))
+        } else if (key.startsWith('net')) {
           expect(parseNet(created[key]).set('type', '')).to.deep.equal(parseNet(value).set('type', ''))
-        else expect(created[key], key).to.deep.equal(value)
+        } else {
+          expect(created[key], key).to.deep.equal(value)
+        }
       }
     }
   })

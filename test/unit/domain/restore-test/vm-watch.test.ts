@@ -41,8 +41,9 @@ describe('the watch of a VM without an agent', () => {
   })
 
   it('the power button is the last resort if the disk stays busy or an agent is expected', async () => {
-    for (const behavior of [{bytesAt: (seconds: number) => seconds * MIB}, {waitsForAgent: true}])
+    for (const behavior of [{bytesAt: (seconds: number) => seconds * MIB}, {waitsForAgent: true}]) {
       expect(await watch({...behavior, obeysAfter: 0})).to.include({result: SWITCHED_OFF, pressedAt: 180})
+    }
   })
 
   it('a VM that ignores the power button gives no evidence', async () => {
@@ -60,8 +61,9 @@ describe('the watch of a VM without an agent', () => {
   })
 
   it('a stop without a press is a failure', async () => {
-    for (const behavior of [{diesAt: 4}, {diesAt: 60, isLocked: true}])
+    for (const behavior of [{diesAt: 4}, {diesAt: 60, isLocked: true}]) {
       expect((await watch(behavior)).result).to.equal('the guest stopped after it was started')
+    }
   })
 
   it('a VM that reads almost nothing fails before the time limit', async () => {

@@ -16,8 +16,9 @@ describe('the key that leaves a console', () => {
     }
 
     expect(parseEscapeKey('none')._unsafeUnwrap()).to.equal(undefined)
-    for (const text of ['', 'a', 'ctrl-', 'ctrl-1', 'ctrl-ab', ']'])
+    for (const text of ['', 'a', 'ctrl-', 'ctrl-1', 'ctrl-ab', ']']) {
       expect(parseEscapeKey(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
+    }
   })
 
   it('the escape key ends the input where it is pressed', () => {

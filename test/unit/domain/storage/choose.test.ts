@@ -31,7 +31,7 @@ describe('the default storage', () => {
     ['b', 'qemu', 'nas'],
     ['b', 'lxc', 'no storage on b can hold disks of a container'],
     ['c', 'qemu', 'no storage on c can hold disks of a VM'],
-  ] as const)
+  ] as const) {
     it(`for a ${type} on ${node}: ${expected}`, () => {
       const found = defaultStorage(node, type, all).match(
         (choice) => choice.storage,
@@ -39,6 +39,7 @@ describe('the default storage', () => {
       )
       expect(found).to.equal(expected)
     })
+  }
 
   it('new disks go to a pool before a directory or a share, unless the pool is nearly full', () => {
     const huge = {totalBytes: 1000 * GIB}

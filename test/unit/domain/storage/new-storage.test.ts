@@ -18,10 +18,12 @@ const problem = (type: StorageTypeName, values: StorageValues, storage = 'new') 
 
 describe('a new storage', () => {
   it('a storage name must be a valid volume ID prefix', () => {
-    for (const name of ['a1', 'local-lvm', 'nas.2', 'a_b'])
+    for (const name of ['a1', 'local-lvm', 'nas.2', 'a_b']) {
       expect(problem('dir', {path: '/srv'}, name), name).to.equal('fine')
-    for (const name of ['a', '1a', 'a-', 'a b', 'ä1', 'a:b', ''])
+    }
+    for (const name of ['a', '1a', 'a-', 'a b', 'ä1', 'a:b', '']) {
       expect(problem('dir', {path: '/srv'}, name), name).to.contain('invalid storage name')
+    }
   })
 
   it('a new storage needs the settings of its type', () => {
@@ -55,8 +57,9 @@ describe('a new storage', () => {
       ['pbs', {server: 'pbs', datastore: 'main', fingerprint: 'AA:BB'}, 'fingerprint'],
       ['dir', {path: '/srv', bwlimit: 'backup=1'}, 'bwlimit'],
     ]
-    for (const [type, values, option] of wrong)
+    for (const [type, values, option] of wrong) {
       expect(problem(type, values), option).to.match(new RegExp(`^invalid ${option} `))
+    }
     const addresses = ['nas', 'nas.lan', '192.0.2.20', '2001:db8::20']
     for (const server of addresses) expect(problem('nfs', {server, export: '/x'}), server).to.equal('fine')
     expect(problem('dir', {path: '/srv', bwlimit: 'restore=102400,move=0.5'})).to.equal('fine')
@@ -88,10 +91,11 @@ describe('a new storage', () => {
     }
     const values = {server: 'nas', export: '/x', content: 'backup,iso', nodes: 'pve2,pve1'}
     expect(matchesDefinition(definition, {type: 'nfs', values})).to.equal(true)
-    for (const other of [{export: '/y'}, {content: 'iso'}, {nodes: 'pve1'}, {disable: true}, {options: 'soft'}])
+    for (const other of [{export: '/y'}, {content: 'iso'}, {nodes: 'pve1'}, {disable: true}, {options: 'soft'}]) {
       expect(matchesDefinition(definition, {type: 'nfs', values: {...values, ...other} as StorageValues})).to.equal(
         false,
       )
+    }
     expect(matchesDefinition(definition, {type: 'cifs', values: {}})).to.equal(false)
   })
 
@@ -120,8 +124,9 @@ describe('a new storage', () => {
       ['content', 'none', true],
       ['nodes', '', true],
       ['nodes', 'pve1', false],
-    ] as const)
+    ] as const) {
       expect(matchesStorageValue(definition, option, value), `${option} ${value}`).to.equal(same)
+    }
   })
 })
 
@@ -131,8 +136,9 @@ describe('types of storages', () => {
       const type = storageTypeOf(name)!
       for (const option of type.required) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'required'])
       for (const option of type.fixed) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'optional'])
-      for (const option of [...type.changeable, ...type.secret].filter((key) => !type.required.includes(key)))
+      for (const option of [...type.changeable, ...type.secret].filter((key) => !type.required.includes(key))) {
         expect(optionKind(name, option), option).to.be.oneOf(['optional', 'fixed'])
+      }
       expect(type.content).to.include.members([...type.defaultContent])
     })
   }

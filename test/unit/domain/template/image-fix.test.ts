@@ -11,8 +11,9 @@ describe('the network fix for Ubuntu 26.04', () => {
 
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-image-fix-'))
-    for (const folder of ['bin', 'etc/default/grub.d', 'etc/netplan'])
+    for (const folder of ['bin', 'etc/default/grub.d', 'etc/netplan']) {
       fs.mkdirSync(path.join(root, folder), {recursive: true})
+    }
   })
 
   afterEach(() => fs.rmSync(root, {recursive: true}))

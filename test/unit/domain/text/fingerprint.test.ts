@@ -47,7 +47,8 @@ describe('normalizeFingerprint', () => {
   })
 
   it('refuses what is too short, too long or not hexadecimal', () => {
-    for (const text of ['', 'AA:BB', `${spelled}:00`, spelled.replace('A0', 'XY')])
+    for (const text of ['', 'AA:BB', `${spelled}:00`, spelled.replace('A0', 'XY')]) {
       expect(normalizeFingerprint(text), text).to.equal(undefined)
+    }
   })
 })

@@ -40,8 +40,9 @@ describe('redact', () => {
 
   it("hides the content of a file, but not a storage's content types", () => {
     for (const value of ['backup', 'images,rootdir']) expect(isSecretParameter('content', value), value).to.equal(false)
-    for (const value of ['hunter2', 'backup,hunter2', 'backup\nhunter2'])
+    for (const value of ['hunter2', 'backup,hunter2', 'backup\nhunter2']) {
       expect(isSecretParameter('content', value), value).to.equal(true)
+    }
     expect(isSecretParameter('password', 'backup')).to.equal(true)
   })
 

@@ -43,8 +43,9 @@ describe('parseCalendarEvent', () => {
     for (const bad of [
       ...['24:00', '60', '1:60', '1:2:60', '1:2:3:4', '1969-1-1', '2201-1-1'],
       ...['*-0-1', '*-13-1', '*-1-0', '*-1-32', '*-1-1-1'],
-    ])
+    ]) {
       expect(parsed(bad), bad).to.be.a('string')
+    }
   })
 
   it('parses the keywords of calendar events', () => {

@@ -32,8 +32,9 @@ describe('copies of one backup on several storages', () => {
     ]
     jobs.list.returns(okAsync([job, ...others] as never))
     expect((await inventory.list())._unsafeUnwrap().backups[0]?.storage).to.equal('pbs')
-    for (const name of ['web', 'web@latest', 'web@oldest', 'web@2026-01-01'])
+    for (const name of ['web', 'web@latest', 'web@oldest', 'web@2026-01-01']) {
       expect((await inventory.find(name))._unsafeUnwrap().storage, name).to.equal('pbs')
+    }
   })
 
   it('a login that may not read the jobs still finds a copy', async () => {

@@ -39,8 +39,9 @@ describe('restoring a VM that has more memory than the node has free', () => {
   })
 
   it('is refused if the VM will start', async () => {
-    for (const request of [{start: true}, {live: true}, {isIsolatedLater: true}] as const)
+    for (const request of [{start: true}, {live: true}, {isIsolatedLater: true}] as const) {
       expect((await prepare(request))._unsafeUnwrapErr().message).to.contain('memory')
+    }
   })
 })
 

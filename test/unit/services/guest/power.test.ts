@@ -56,8 +56,9 @@ describe('power of guests', () => {
     const requests: string[] = []
     const answer = (name: string) => (guest: {node: string}) => {
       requests.push(`${name} ${guest.node}`)
-      if (typeof sent === 'string' || guest.node !== db.node)
+      if (typeof sent === 'string' || guest.node !== db.node) {
         return okAsync(typeof sent === 'string' ? sent : task('qmstart'))
+      }
       return errAsync(sent)
     }
     for (const name of ['start', 'stop', 'shutdown', 'reboot'] as const) guests[name].callsFake(answer(name) as never)

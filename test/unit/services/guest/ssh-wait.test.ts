@@ -50,8 +50,9 @@ async function waitFor(changes: Partial<typeof READY>) {
     })
     .with(AddressService, {
       find() {
-        if (seconds() >= boot.agentAt)
+        if (seconds() >= boot.agentAt) {
           return okAsync({addresses: seconds() < boot.addressAt ? [] : addresses, source: 'agent'})
+        }
         return boot.isStatic ? okAsync({addresses, source: 'config', insteadOf: SILENT}) : errAsync(SILENT)
       },
     })

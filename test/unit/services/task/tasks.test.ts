@@ -75,8 +75,9 @@ describe('waiting for a task', () => {
   }
 
   it('notices the end of a task of under a minute within 400 ms', async () => {
-    for (const durationMs of [1, 2700, 5001, 23_456, 59_999])
+    for (const durationMs of [1, 2700, 5001, 23_456, 59_999]) {
       expect((await waitForTaskOf(durationMs)).now() - durationMs).to.be.within(0, 400)
+    }
   })
 
   it('polls a task every two seconds after the first minute', async () => {
@@ -145,8 +146,9 @@ describe('waiting for a task', () => {
 describe('following the log of a task', () => {
   const follow = async (service: TaskService, waitOptions: {deadline: number; signal?: AbortSignal}) => {
     const seen: unknown[] = []
-    for await (const lines of service.follow(UPID, waitOptions))
+    for await (const lines of service.follow(UPID, waitOptions)) {
       seen.push(lines.isOk() ? lines.value : lines.error.kind)
+    }
     return seen
   }
 
@@ -306,8 +308,9 @@ describe('wait options', () => {
   it('the wait observer receives only lost connections', () => {
     const heard: unknown[] = []
     const waitOptions = {deadline: 0, onAnswer: (_wait: string, lost?: Failure) => heard.push(lost?.kind)}
-    for (const answer of [ok(1), err(failure('permission', '')), err(failure('unreachable', ''))])
+    for (const answer of [ok(1), err(failure('permission', '')), err(failure('unreachable', ''))]) {
       reportAnswer(waitOptions, '', answer)
+    }
     reportAnswer({...waitOptions, signal: AbortSignal.abort()}, '', ok(1))
     expect(heard).to.deep.equal([undefined, undefined, 'unreachable'])
   })

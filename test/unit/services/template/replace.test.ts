@@ -99,8 +99,9 @@ describe('a new template', () => {
   it('a replaced template gets a unique name of a valid length', () => {
     const taken = [`${NAME}-20260102`, `${NAME}-20260102-2`].map((name) => ({name}))
     expect(datedName(NAME, provenance.builtAt, taken)).to.equal(`${NAME}-20260102-3`)
-    for (const length of [50, 51, 63])
+    for (const length of [50, 51, 63]) {
       expect(datedName('x'.repeat(length), provenance.builtAt, [])).to.equal(`${'x'.repeat(50)}-20260102`)
+    }
     expect(datedName(`lab.${'x'.repeat(60)}`, provenance.builtAt, [])).to.equal(`lab.${'x'.repeat(50)}-20260102`)
   })
 })

@@ -32,8 +32,9 @@ describe('a simulated node', () => {
     for (const [vmid, startup] of [
       [901, 'order=2'],
       [902, 'order=1,up=3'],
-    ] as const)
+    ] as const) {
       await api.task('POST', '/nodes/n1/qemu', {vmid, memory: 64, onboot: 1, startup})
+    }
     await api.task('POST', '/nodes/n1/qemu', {vmid: 903, memory: 64})
     expect(await api.task('POST', '/nodes/n1/startall', {vms: '901,902,903'})).to.equal('OK')
     expect(api.log()).to.deep.equal([
@@ -58,8 +59,9 @@ describe('a simulated node', () => {
     for (const [vmid, startup] of [
       [901, 'order=2'],
       [902, 'order=1'],
-    ] as const)
+    ] as const) {
       await api.task('POST', '/nodes/n1/qemu', {vmid, memory: 64, onboot: 1, startup})
+    }
     await api.task('POST', '/nodes/n1/qemu', {vmid: 903, memory: 64})
     await api.task('POST', '/nodes/n1/qemu/903/status/start')
     api.world.killNode('n1')

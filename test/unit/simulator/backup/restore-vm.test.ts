@@ -43,7 +43,7 @@ describe('restoring a simulated guest beside the original', () => {
       archive = await backUp(100)
     })
 
-    for (const unique of [0, 1])
+    for (const unique of [0, 1]) {
       it(`a restore keeps the requested settings and takes the rest from the backup: unique=${unique}`, async () => {
         const original = await config('qemu', 100)
         const copy = await restore(101, {unique, net0: 'virtio,bridge=vmbr0,link_down=1'})
@@ -56,6 +56,7 @@ describe('restoring a simulated guest beside the original', () => {
         expect(copy['smbios1'] === original['smbios1']).to.equal(unique === 0)
         expect(copy['vmgenid']).to.be.a('string').and.not.equal(original['vmgenid'])
       })
+    }
 
     it('keeps an address that is asked for, and removes nothing', async () => {
       const net0 = 'virtio=BC:24:11:AA:AA:AA,bridge=vmbr0'

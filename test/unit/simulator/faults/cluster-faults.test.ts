@@ -173,8 +173,9 @@ describe('a partly failed node', () => {
     for (const via of ['n1', 'n3']) {
       expect(await outcome('GET /nodes/n3/qemu/402/config', {}, {via})).to.match(/^200 /)
       expect(await outcome('GET /nodes/n3/status', {}, {via})).to.match(/^200 /)
-      for (const verb of ['reset', 'start'])
+      for (const verb of ['reset', 'start']) {
         expect(await outcome(`POST /nodes/n3/qemu/402/status/${verb}`, {}, {via})).to.equal('595 Connection refused')
+      }
     }
   })
 })
@@ -211,8 +212,9 @@ describe('a node without quorum', () => {
     for (const path of [
       ...['cluster/resources', 'access/users', 'storage', 'cluster/ha/resources', 'cluster/backup', 'cluster/tasks'],
       ...['nodes/n1/qemu/501/config', 'cluster/nextid', 'cluster/log', 'cluster/config/join', 'nodes/n1/status'],
-    ])
+    ]) {
       expect(await outcome(`GET /${path}`), path).to.match(/^200 /)
+    }
     expect(await outcome('GET /nodes/n1/qemu/501/migrate')).to.equal(NOT_READY)
     expect(named(await call('GET /nodes'), 'n1').status).to.equal('online')
     expect(named(await call('GET /nodes'), 'n2').status).to.equal('offline')
@@ -234,13 +236,14 @@ describe('a node without quorum', () => {
     ['POST /nodes/n1/qemu/501/template', {}, denied('qemu-server/501\\.conf')],
     ['DELETE /nodes/n1/qemu/501', {}, denied('qemu-server/501\\.conf')],
   ]
-  for (const [request, params, expected] of refusals)
+  for (const [request, params, expected] of refusals) {
     it(`refuses ${request} at once`, async () => {
       const outcome = await cluster.outcome(request, params)
       expect(cluster.took()).to.be.at.most(0.2)
       if (typeof expected === 'string') expect(outcome).to.equal(expected)
       else expect(outcome).to.match(expected)
     })
+  }
 
   const locks: readonly (readonly [string, Params, string, string?])[] = [
     ['POST /access/users', {userid: 'x@pve'}, "create user failed: cfs-lock 'file-user_cfg'"],
@@ -276,12 +279,13 @@ describe('a node without quorum', () => {
       "cfs-lock 'file-status_cfg'",
     ],
   ]
-  for (const [request, params, text, user] of locks)
+  for (const [request, params, text, user] of locks) {
     it(`refuses ${request} after nine seconds`, async () => {
       const outcome = await cluster.outcome(request, params, user === undefined ? {} : {user})
       expect(outcome).to.equal(`500 ${text} error: no quorum!`)
       expect(cluster.took()).to.be.within(8.9, 9.3)
     })
+  }
 
   it('a node without quorum reports invalid parameters first', async () => {
     expect(await cluster.outcome('PUT /cluster/options', {keyboard: 'xx'})).to.match(/^400 /)
@@ -307,8 +311,9 @@ describe('a node without quorum', () => {
   it('a node without quorum can still stop guests and change its local settings', async () => {
     const {outcome} = cluster
     cluster.world.store.of('haResources').delete('vm:500')
-    for (const verb of ['suspend', 'resume', 'reset'])
+    for (const verb of ['suspend', 'resume', 'reset']) {
       expect(await outcome(`POST /nodes/n1/qemu/500/status/${verb}`)).to.match(/^task: OK$|^200 /)
+    }
     expect(await outcome('POST /nodes/n1/qemu/500/status/stop')).to.equal('task: OK')
     expect(await outcome('POST /nodes/n1/qemu/500/status/start')).to.equal(NOT_READY)
     expect(await outcome('POST /nodes/n1/network', {iface: 'vmbr9', type: 'bridge'})).to.match(/^200 /)

@@ -113,9 +113,10 @@ it('starting a paused VM reports that it is running, and resume continues it', a
 
 it('Proxmox VE 7.4 does not know how to overrule a shutdown', async () => {
   const api = openApiWorld('recorded', {version: '7.4'})
-  for (const guest of [VM, CONTAINER])
+  for (const guest of [VM, CONTAINER]) {
     expect(await api.failure('POST', `/nodes/pve1/${guest}/status/stop`, {'overrule-shutdown': 1})).to.match(
       /^400 .*overrule-shutdown property is not defined in schema/,
     )
+  }
   api.close()
 })

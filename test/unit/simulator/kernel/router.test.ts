@@ -12,12 +12,13 @@ const CERTIFICATE = '596 error:0A000086:SSL routines::certificate verify failed'
 type Row = readonly [request: string, params: Params, expected: RegExp | string, requested?: Asked]
 
 function check(cluster: () => Cluster, rows: readonly Row[]): void {
-  for (const [request, params, expected, requested] of rows)
+  for (const [request, params, expected, requested] of rows) {
     it(`${request} ${JSON.stringify(params)}${requested ? ` ${JSON.stringify(requested)}` : ''}`, async () => {
       const outcome = await cluster().outcome(request, params, requested)
       if (typeof expected === 'string') expect(outcome).to.equal(expected)
       else expect(outcome).to.match(expected)
     })
+  }
 }
 
 describe('requests to a cluster of three', () => {
@@ -88,10 +89,11 @@ describe('requests to a cluster of three', () => {
       n: 1,
       t: 'unable to open file - No such file or directory',
     })
-    for (const method of ['GET', 'DELETE'])
+    for (const method of ['GET', 'DELETE']) {
       expect(await cluster.outcome(`${method} /nodes/n1/tasks/${upid}${method === 'GET' ? '/status' : ''}`)).to.equal(
         '400 Parameter verification failed. | upid: no such task',
       )
+    }
   })
 
   describe('requests for nodes', () => {

@@ -24,7 +24,7 @@ describe('going back to a snapshot of a simulated VM that runs', () => {
   const act = (request: string, params?: Params) =>
     cluster.outcome(request.replace(' ', ' /nodes/n1/qemu/100/'), params)
 
-  for (const {snapshot, rollback, status, agent} of CASES)
+  for (const {snapshot, rollback, status, agent} of CASES) {
     it(`brings the configuration back and leaves it ${status}: ${JSON.stringify({...snapshot, ...rollback})}`, async () => {
       expect(await act('POST snapshot', {snapname: 'before', ...snapshot})).to.equal('task: OK')
       await act('PUT config', {name: 'changed', memory: 192, tags: 'later'})
@@ -44,4 +44,5 @@ describe('going back to a snapshot of a simulated VM that runs', () => {
       const pending: {pending?: string}[] = await cluster.call('GET /nodes/n1/qemu/100/pending')
       expect(pending.filter((entry) => entry.pending !== undefined)).to.deep.equal([])
     })
+  }
 })

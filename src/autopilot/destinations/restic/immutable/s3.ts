@@ -23,11 +23,12 @@ export interface Bucket {
 export function openBucket(address: string, login: Login): ResultAsync<Bucket, Failure> {
   return safeTry(async function* () {
     const text = /^https?:/.test(address) ? address : `https://${address.replace(/^\/\//, '')}`
-    if (!URL.canParse(text) || !login['AWS_ACCESS_KEY_ID'] || !login['AWS_SECRET_ACCESS_KEY'])
+    if (!URL.canParse(text) || !login['AWS_ACCESS_KEY_ID'] || !login['AWS_SECRET_ACCESS_KEY']) {
       return fail(
         'not-supported',
         'the immutability test needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment_file',
       )
+    }
     const {origin, pathname} = new URL(text)
     const [bucket, ...prefix] = pathname.split('/').filter(Boolean)
     let region = login['AWS_DEFAULT_REGION'] ?? DEFAULT_REGION

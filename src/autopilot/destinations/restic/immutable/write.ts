@@ -23,11 +23,12 @@ export function writeFinal(
 ): ResultAsync<{readonly record: SnapshotRecord; readonly warnings: readonly string[]}, Failure> {
   return safeTry(async function* () {
     const {label, service} = writing
-    if (stream === undefined)
+    if (stream === undefined) {
       return fail(
         'not-supported',
         `this backup of ${service} has a format that an immutable restic repository cannot store`,
       )
+    }
     const isMeasured = !stream.isOpaque || receipt.sizeBytes === undefined
     const measured = isMeasured ? yield* measureStream(stream) : undefined
     const sha256 = stream.isOpaque ? undefined : measured?.sha256

@@ -62,8 +62,9 @@ export function sortedListing(files: FileSet): ResultAsync<[PackedList, readonly
   return listed.map((warnings) => {
     const sorted = new PackedList()
     // Drop duplicates, which occur if the backed-up paths overlap.
-    for (const [index, file] of listing.sort().entries())
+    for (const [index, file] of listing.sort().entries()) {
       if (keyOf(file) !== keyOf(listing[index - 1])) sorted.push(file)
+    }
     listing.length = 0
     return [sorted, warnings]
   })
@@ -96,8 +97,9 @@ export async function joinIndex(
   let file = files.next().value
   for await (const stored of index) {
     const key = sortKey(stored.path)
-    for (; file !== undefined && keyOf(file)! <= key; file = files.next().value)
+    for (; file !== undefined && keyOf(file)! <= key; file = files.next().value) {
       visit(file, keyOf(file) === key ? stored : undefined)
+    }
   }
 
   for (; file !== undefined; file = files.next().value) visit(file)

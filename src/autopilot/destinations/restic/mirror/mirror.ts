@@ -252,8 +252,9 @@ async function saveFile(file: string, entry: TarEntry, take: Take): Promise<stri
       position = offset
       for await (const chunk of take(length)) {
         hash.update(chunk)
-        for (let done = 0; done < chunk.length;)
+        for (let done = 0; done < chunk.length;) {
           done += fs.writeSync(descriptor, chunk, done, chunk.length - done, position + done)
+        }
         position += chunk.length
       }
     }

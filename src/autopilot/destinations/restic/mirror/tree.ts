@@ -61,8 +61,9 @@ export class MirrorTree {
     if (path === '/') return
     while (!path.startsWith(this.#open.at(-1)!.prefix)) this.#leave()
     const {prefix} = this.#open.at(-1)!
-    for (let end = path.indexOf('/', prefix.length); end >= 0; end = path.indexOf('/', end + 1))
+    for (let end = path.indexOf('/', prefix.length); end >= 0; end = path.indexOf('/', end + 1)) {
       this.#addDirectory(path.slice(0, end))
+    }
 
     if (type === 'directory') this.#addDirectory(path, entry)
     else if (type === 'symlink') this.#addSymlink(entry)
@@ -114,8 +115,9 @@ export class MirrorTree {
     if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')
     // Refuse to overwrite an existing file. On a case-insensitive filesystem, `rename` would silently replace a file
     // whose name differs only in case.
-    if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined)
+    if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined) {
       throw new Error('two files have the same name, perhaps differing only in case')
+    }
     fs.renameSync(contents, file)
     this.#setMetadata(file, entry)
   }
@@ -138,8 +140,9 @@ export class MirrorTree {
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
     const name = path.slice(prefix.length)
-    if (['', '.', '..'].includes(name) || path === INDEX_FILE)
+    if (['', '.', '..'].includes(name) || path === INDEX_FILE) {
       throw new Error('a file cannot be stored because its name is reserved for internal use')
+    }
     if (!unclaimed.delete(name)) return undefined
     const file = this.#locate(path)
     const stats = fs.lstatSync(file)
@@ -184,7 +187,8 @@ export class MirrorTree {
     const time = mirrorTime(entry)
     if (stats.mtimeMs === time * 1000) return
     fs.lutimesSync(file, time, time)
-    if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000)
+    if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000) {
       throw new Error("the folder's filesystem does not store exact modification times")
+    }
   }
 }

@@ -37,8 +37,9 @@ export class CheckCache {
         // Remove index and snapshot files from restic's cache, so that every repository check reads them from the
         // server. An intact cached copy would hide a damaged index file on the server, which prevents all restores on
         // other machines.
-        if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
+        if (id !== undefined && (kind !== 'data' || isSelected(selection, id))) {
           fs.rmSync(path.join(cache, file), {force: true})
+        }
       }
     } catch (error) {
       if (codeOf(error) !== 'ENOENT' || fs.existsSync(cache)) this.folder = undefined

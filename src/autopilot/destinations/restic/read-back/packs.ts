@@ -212,8 +212,9 @@ function findDamaged(
     })
     return download.andThen(({failure: failed}) => {
       meter.set(++readPacks * bytesPerPack)
-      if (failed !== undefined)
+      if (failed !== undefined) {
         return UNREADABLE.test(failed.message) ? repository.confirmPresent().map(() => true) : err(failed)
+      }
       if (hash.digest('hex') !== id) return ok(true)
       onIntact?.(id)
       return ok(false)

@@ -28,8 +28,9 @@ export function checkIdentity(service: ServiceSettings, record: ApplicationRecor
   }
 
   const path = service.compose
-  if (path === undefined || !(path === configured || [path, posix.dirname(path)].includes(compose.folder)))
+  if (path === undefined || !(path === configured || [path, posix.dirname(path)].includes(compose.folder))) {
     return refuse(`compose: ${configured ?? compose.folder}`)
+  }
   return (service.project ?? compose.name) === compose.name ? ok() : refuse(`project: ${compose.name}`)
 }
 

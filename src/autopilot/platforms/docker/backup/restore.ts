@@ -260,8 +260,9 @@ function survey(
     }
 
     const places = yield* inspectPaths([...links.keys()], context)
-    for (const place of places.filter(({content}) => content === 'nothing'))
+    for (const place of places.filter(({content}) => content === 'nothing')) {
       yield* checkTarget(service.name, place, {trusted})
+    }
     return ok({...chosen, members, volumes, links})
   })
 }

@@ -186,10 +186,11 @@ export function checkTarget(
   {detachedVolume, hasPermit, path}: RestoreLocation,
   {trusted}: Pick<HostState, 'trusted'>,
 ): Result<void, Failure> {
-  if (!isPlainPath(path) || path === '/' || path.includes(PERMIT))
+  if (!isPlainPath(path) || path === '/' || path.includes(PERMIT)) {
     return fail('refused', `restoring ${service} would replace ${path}, which is not a safe path`, {
       hint: 'Restore the backup to a folder with --to DIR',
     })
+  }
   if (detachedVolume !== undefined) {
     return fail('refused', `cannot restore the volume ${detachedVolume}: Docker mounts it only while it is in use`, {
       hint: `To restore everything else, add ${path} to the exclude setting of ${service} for this restore. To get the files of the volume, use --to DIR`,

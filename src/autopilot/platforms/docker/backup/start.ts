@@ -84,10 +84,11 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     const ids = watched.map(({id}) => id)
     yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
     for (const {image, name} of containers) {
-      if (present.some((container) => container.name === name && container.image !== images.get(image.id)))
+      if (present.some((container) => container.name === name && container.image !== images.get(image.id))) {
         warnings.push(
           `${name} does not run the backed-up version of ${image.name}, because Compose recreated the container`,
         )
+      }
     }
 
     const added = present.filter(
@@ -95,8 +96,9 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     )
     for (const {name} of added.filter(
       (container) => !isRunning(container) && container.labels[`${LABEL}.oneoff`] !== 'True',
-    ))
+    )) {
       warnings.push(`the container ${name} is not in the backup, and stays stopped`)
+    }
     return ok(warnings)
   })
 }

@@ -37,8 +37,9 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
     // An anonymous volume is not lost when Compose recreates a container, because the new container inherits it.
     const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
     const newSource = planned ?? 'nothing'
-    if (planned !== source && !isKept)
+    if (planned !== source && !isKept) {
       return err(refusal(project, `${name} would mount ${newSource} instead of ${source} at ${destination}`))
+    }
   }
 
   return ok()
@@ -76,8 +77,9 @@ function lostVariables(
         // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
         return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
       })
-      if (service.image !== undefined && service.image !== container.imageName)
+      if (service.image !== undefined && service.image !== container.imageName) {
         variables.push(undefinedIn.get(service.name))
+      }
       return variables
         .filter((variable) => variable !== undefined)
         .map(

@@ -101,8 +101,9 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
     // The list of env files in the container's label can be wrong. It might include a default `.env` file that does not
     // exist, and Portainer sometimes omits its `stack.env` file.
     const envFiles = resolveList(envList, locate, isFile).filter((file) => file !== `${folder}/.env` || isFile(file))
-    if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0)
+    if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0) {
       envFiles.push(`${folder}/stack.env`)
+    }
 
     const ownLabel = labels[MOUNT_FOLDER_LABEL]
     const mountFolder = ownLabel?.startsWith('/') === true ? posix.resolve(ownLabel) : labelFolder

@@ -91,8 +91,9 @@ export async function locateProject(
     const path = given?.folder ?? location.path
     const [docker, type, realPath = path] = yield* query(LOCATE, ['sh', path], host, programs)
     const missing = type === undefined ? [path] : []
-    if (docker === '')
+    if (docker === '') {
       return type === undefined ? notFound(missing, host) : notInstalled('Docker', 'docker.io docker-compose', host)
+    }
     if (given !== undefined) return ok({invocation: given, missing, hostContainers: []})
 
     const hostContainers = yield* await inspectContainers([], host, programs)

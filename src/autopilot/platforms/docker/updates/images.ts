@@ -154,8 +154,9 @@ export class ImageUpdates implements Updater {
       async function* (this: ImageUpdates) {
         const {services, stopped} = yield* this.#readServices('rollback', run)
         const previous = yield* this.#rollbackImages.find(run, namesOf(services))
-        if (previous.size === 0)
+        if (previous.size === 0) {
           return fail('not-found', `the Docker images that were in use before update run ${run} no longer exist`)
+        }
         yield* this.#startContainers(byImageName(services, previous), {areNewest: false, stopped})
         return checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),

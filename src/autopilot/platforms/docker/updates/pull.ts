@@ -118,8 +118,9 @@ export function uncheckedImages(
     const {image, name} = service
     const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
     if (image === undefined) return unchecked('the image is built locally, or its pull_policy prevents pulling')
-    if (local.includes(image))
+    if (local.includes(image)) {
       return unchecked('the image is local or needs a registry login, so a restore cannot pull it either')
+    }
     if (!isTag(image)) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)
   })

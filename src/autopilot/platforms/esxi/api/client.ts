@@ -155,8 +155,9 @@ export class Esxi {
         const objects: ObjectProperties[] = []
         for (let page = 0; page < MAX_PAGES; page++) {
           const {reply} = yield* session.soap(call, cookie, signal)
-          for (const object of reply.find('returnval')?.all('objects') ?? [])
+          for (const object of reply.find('returnval')?.all('objects') ?? []) {
             objects.push(yield* decode(object, action))
+          }
           const token = reply.textAt('returnval.token')
           if (!token) return ok<readonly ObjectProperties[]>(objects)
           call = {action, method: 'ContinueRetrievePropertiesEx', target, parameters: {token}}

@@ -30,8 +30,9 @@ export function readHardware(esxi: Esxi, ref: Ref): ResultAsync<Hardware, Failur
   return esxi.properties(ref, ['config.hardware.device', 'config.keyId']).andThen((values) => {
     const devices = values.get('config.hardware.device')?.all()
     // Fail if the host reports no device list, because an empty list would make a test VM look isolated.
-    if (devices === undefined)
+    if (devices === undefined) {
       return fail('conflict', `${esxi.name} does not report the devices of ${ref.type} ${ref.id}`)
+    }
     const disks = devices.filter(({type}) => type === 'VirtualDisk')
     const types = devices.map(({type}) => type)
     return ok({
@@ -49,7 +50,7 @@ function diskOf(disk: XmlNode, devices: readonly XmlNode[]): VirtualDisk {
   const bus = `${busOf(controller?.type ?? '')}${Number(controller?.textAt('busNumber') ?? 0)}`
   const slot = `${bus}:${Number(disk.textAt('unitNumber') ?? 0)}`
   const file = parsePath(disk.textAt('backing.fileName'))
-  if (/RawDisk/.test(disk.find('backing')?.type ?? ''))
+  if (/RawDisk/.test(disk.find('backing')?.type ?? '')) {
     return {
       slot,
       file,
@@ -58,6 +59,7 @@ function diskOf(disk: XmlNode, devices: readonly XmlNode[]): VirtualDisk {
         remedy: 'back up its files from inside the guest',
       },
     }
+  }
   if (disk.textAt('backing.diskMode')?.startsWith('independent') !== true) return {slot, file}
   const reason = 'this is an independent disk, which ESXi snapshots do not include'
   return {slot, file, leftOut: {reason, remedy: 'change its disk mode to Dependent in the ESXi Host Client'}}

@@ -70,8 +70,9 @@ export function readBody(
     let bytes = 0
     for await (const chunk of response as AsyncIterable<Buffer>) {
       bytes += chunk.length
-      if (bytes > maxBytes)
+      if (bytes > maxBytes) {
         throw new ThrownFailure(failure('protocol-error', `${server.address} sent more than ${maxBytes} bytes`))
+      }
       chunks.push(chunk)
     }
 
@@ -109,8 +110,9 @@ function connect(server: Server, trust: Trust, signal: AbortSignal | undefined):
   return ResultAsync.fromPromise(open(), (error) => {
     signal?.removeEventListener('abort', interrupt)
     if (signal?.aborted === true) return failure('interrupted', 'interrupted')
-    if (!(error instanceof UntrustedCertificate))
+    if (!(error instanceof UntrustedCertificate)) {
       return failure('unreachable', `cannot reach ${address}: ${reasonOf(error)}`)
+    }
     const kind = fingerprint === undefined ? 'certificate-untrusted' : 'certificate-changed'
     return failure(kind, `cannot connect to ${address}: ${error.message}`, {
       hint: 'Compare the fingerprint with the one on the console of the host, and then change esxi_hosts',

@@ -151,23 +151,26 @@ export class Session {
       async function* (this: Session) {
         const password = yield* readPassword()
         const rejected = this.#rejected
-        if (rejected?.password.reveal() === password.reveal() && this.clock.now() < rejected.until)
+        if (rejected?.password.reveal() === password.reveal() && this.clock.now() < rejected.until) {
           return err(rejected.failed)
+        }
 
         const target = new Ref('ServiceInstance', 'ServiceInstance')
         const greeting = yield* this.soap({action, method: 'RetrieveServiceContent', target}, '', signal)
         const content = greeting.reply.find('returnval')
         const manager = content?.find('sessionManager')?.ref
-        if (content?.textAt('about.apiType') !== 'HostAgent' || manager === undefined)
+        if (content?.textAt('about.apiType') !== 'HostAgent' || manager === undefined) {
           return fail('not-supported', `${address} is not an ESXi host`, {
             hint: 'Use the address of the host itself. vCenter is not supported',
           })
+        }
 
         const parameters = {userName: user, password: password.reveal()}
         const login = await this.soap({action, method: 'Login', target: manager, parameters}, greeting.cookie, signal)
         if (login.isOk()) return ok({content, cookie: login.value.cookie})
-        if (!isFault(login.error, 'InvalidLogin'))
+        if (!isFault(login.error, 'InvalidLogin')) {
           return err({...login.error, message: redact(login.error.message, [password.reveal()])})
+        }
         const failed = failure('authentication', `cannot ${action}: wrong user or password, or the account is locked`, {
           hint: `Check the user and the password of ${name} in esxi_hosts`,
         })

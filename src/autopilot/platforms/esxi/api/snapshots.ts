@@ -36,8 +36,9 @@ export function settledSnapshots(esxi: Esxi, vm: Vm): ResultAsync<readonly VmSna
         .map((values) => values.get('info'))
         .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
       const isOpen = ['queued', 'running'].includes(info?.textAt('state') ?? '')
-      if (isOpen && /snapshot/i.test(info?.textAt('descriptionId') ?? ''))
+      if (isOpen && /snapshot/i.test(info?.textAt('descriptionId') ?? '')) {
         yield* esxi.awaitTask(ref, `change a snapshot of ${vm.name}`)
+      }
     }
 
     return listSnapshots(esxi, vm)

@@ -117,11 +117,12 @@ export const FREE_LICENSE = 'the free license of ESXi refuses changes through th
  */
 export function faultFailure(action: string, fault: string, message: string | undefined): Failure {
   const details: FailureDetails = {fault}
-  if (fault === 'RestrictedVersion')
+  if (fault === 'RestrictedVersion') {
     return failure('not-supported', `cannot ${action}: ${FREE_LICENSE}`, {
       hint: 'Use the ESXi Host Client. With this license, the autopilot can monitor VMs and back up VMs that are powered off',
       details,
     })
+  }
   const reason = (message || fault).slice(0, MAX_MESSAGE_LENGTH)
   return failure(KINDS.get(fault) ?? 'task-failed', `cannot ${action}: ${reason}`, {details})
 }

@@ -104,10 +104,11 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): ResultAsync<Vm, Fa
     const vm = yield* selectVm(inventory, settings)
     if (vm !== undefined) return ok(vm)
     const namesake = inventory.vms.find((other) => other.name === name)
-    if (namesake !== undefined)
+    if (namesake !== undefined) {
       return fail('not-found', `${name} on ${esxi.name} is not the VM with the uuid ${uuid}`, {
         hint: `If you recreated the VM, update its service in the config file with uuid: ${namesake.uuid}`,
       })
+    }
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
     const invalid = inventory.invalid.join(', ')
     const message = `the state of ${name} is unknown; it may be one of the invalid (unreadable) VMs on ${esxi.name}: ${invalid}`
@@ -185,14 +186,16 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): ResultAs
       target: VM_FOLDER,
       parameters,
     })
-    if (created === undefined)
+    if (created === undefined) {
       return fail('protocol-error', `${esxi.name} did not return the ID of the newly registered VM`)
+    }
     const vm = await refresh(esxi, {name, ref: created.ref})
-    if (vm.isErr() && vm.error.kind === 'not-found')
+    if (vm.isErr() && vm.error.kind === 'not-found') {
       ignoreFailure(
         await unregister(esxi, {name, ref: created.ref}),
         'at most an invalid inventory entry remains, and the registration fails anyway',
       )
+    }
     return vm
   })
 }

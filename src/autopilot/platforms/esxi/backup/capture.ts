@@ -126,10 +126,11 @@ function checkStayedOff(
 }
 
 function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthrough}: Hardware): Failure {
-  if (isLicenseRestriction(failed))
+  if (isLicenseRestriction(failed)) {
     return failure('not-supported', `cannot back up ${name} while it is running: ${FREE_LICENSE}`, {
       hint: 'Shut the VM down, and run the backup again. Monitoring works either way',
     })
+  }
   if (!isRunning || !hasPciPassthrough || failed.kind !== 'task-failed') return failed
   return {...failed, hint: `ESXi cannot snapshot a running VM that has a PCI device. ${PASSTHROUGH_HINT}`}
 }

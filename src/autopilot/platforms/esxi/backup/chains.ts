@@ -34,16 +34,18 @@ export function readChain(
       const descriptor = parsed.value
       const {capacityBytes, cid, dataFile, parentFile, type} = descriptor
       const expected = chain[0]?.descriptor.parentCid ?? cid
-      if (Number.parseInt(expected, 16) !== Number.parseInt(cid, 16))
+      if (Number.parseInt(expected, 16) !== Number.parseInt(cid, 16)) {
         return refuse(
           'conflict',
           `${formatPath(file)} was changed after its snapshot was taken, so the disk may be inconsistent`,
         )
+      }
       const source = resolvePath(dataFile, file, datastores)
       if (source === undefined) return refuse('not-supported', `the disk file ${dataFile} is not on a datastore`)
       const sizeBytes = yield* fileSize(esxi, source)
-      if (type === 'VMFS' && sizeBytes < capacityBytes)
+      if (type === 'VMFS' && sizeBytes < capacityBytes) {
         return refuse('conflict', `the disk file ${formatPath(source)} has only ${sizeBytes} of ${capacityBytes} bytes`)
+      }
       chain.unshift({descriptor, source, sizeBytes})
       if (parentFile === undefined) {
         const layers = chain.map((layer, index) => ({

@@ -63,17 +63,20 @@ export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Result
     for (const snapshot of yield* settledSnapshots(esxi, vm)) {
       const [, owner, run] = NAME.exec(snapshot.name) ?? []
       if (run === undefined) continue
-      if (owner === ownerOf(context) || isFinishedRun(run)) yield* removeSnapshot(esxi, vm, snapshot)
-      else
+      if (owner === ownerOf(context) || isFinishedRun(run)) {
+        yield* removeSnapshot(esxi, vm, snapshot)
+      } else {
         warnings.push(
           `${vm.name} has the snapshot ${snapshot.name}, which another backup run created. If that run has ended, delete the snapshot`,
         )
+      }
     }
 
-    if (yield* needsConsolidation(esxi, vm))
+    if (yield* needsConsolidation(esxi, vm)) {
       warnings.push(
         `the disks of ${vm.name} need consolidation. In the Host Client, choose Snapshots > Consolidate disks`,
       )
+    }
     return ok(warnings)
   })
 }

@@ -55,10 +55,11 @@ export function readDisks(
 ): ResultAsync<readonly SavedDisk<HostLayer>[], Failure> {
   return safeTry(async function* () {
     const [inFile, onHost] = [vmx.diskSlots(), disks.map(({slot}) => slot)].map((slots) => slots.toSorted().join(', '))
-    if (inFile !== onHost)
+    if (inFile !== onHost) {
       return fail('conflict', `the .vmx file lists the disks [${inFile}], but ${esxi.name} reports [${onHost}]`, {
         hint: 'If the VM was being reconfigured, run the backup again',
       })
+    }
     const chains: SavedDisk<HostLayer>[] = []
     for (const disk of disks) if (disk.leftOut === undefined) chains.push(yield* readChain(esxi, disk, datastores))
     return ok(chains)

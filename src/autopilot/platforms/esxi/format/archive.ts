@@ -170,8 +170,9 @@ async function readSavedVm(next: NextEntry): Promise<SavedVm> {
       const name = descriptorName(slot, index)
       const descriptor = parseDescriptor((await readSmall(name)).toString())
       if (descriptor.isErr()) throw new Error(`${name}: ${descriptor.error}`)
-      if ((index === 0) !== (descriptor.value.type === 'VMFS'))
+      if ((index === 0) !== (descriptor.value.type === 'VMFS')) {
         throw new Error(`the disk file ${name} has the wrong type for its position in the snapshot chain`)
+      }
       layers.push(layerOf(slot, index, descriptor.value, sizeBytes))
     }
 

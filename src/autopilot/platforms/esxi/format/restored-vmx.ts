@@ -101,8 +101,9 @@ export function withHostDevices(
   const controllers = slots.map((slot) => slot.split(':')[0]!).filter((name) => !restored.devices(/./).includes(name))
   const inherited = present.filter((key) => HOST_DEVICE.test(key) || [...slots, ...controllers].includes(deviceOf(key)))
   const vmx = restored.filter((key) => !slots.includes(deviceOf(key)))
-  for (const [key, value] of inherited.entries())
+  for (const [key, value] of inherited.entries()) {
     vmx.set(key, /\.filename$/i.test(key) && /\.(?:flp|iso|vmdk)$/i.test(value) ? absolute(value) : value)
+  }
   const isBack = (name: string): boolean => (inherited.get(name) ?? inherited.get(`${name}.present`)) !== undefined
   return {vmx, dropped: dropped.filter((name) => !isBack(name))}
 }

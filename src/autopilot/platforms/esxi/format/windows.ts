@@ -80,8 +80,9 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
   for (const [start, length] of extents) {
     // Yield copies of the data, because the buffer is overwritten with the next part of the file while the consumer may
     // still be reading.
-    for (let offset = start; offset < start + length; offset += PIECE_BYTES)
+    for (let offset = start; offset < start + length; offset += PIECE_BYTES) {
       yield Buffer.from(window.subarray(offset, Math.min(offset + PIECE_BYTES, start + length)))
+    }
   }
 
   const rest = padding(extents.reduce((sum, [, length]) => sum + length, 0))
@@ -108,8 +109,9 @@ export async function* decodeWindows(name: string, sizeBytes: number, next: Next
 export async function* withZeros(pieces: Pieces, sizeBytes: number): Chunks {
   let position = 0
   function* zerosUpTo(end: number): Generator<Buffer> {
-    for (; position < end; position = Math.min(position + PIECE_BYTES, end))
+    for (; position < end; position = Math.min(position + PIECE_BYTES, end)) {
       yield ZEROS.subarray(0, Math.min(PIECE_BYTES, end - position))
+    }
   }
 
   for await (const {bytes, offset} of pieces) {

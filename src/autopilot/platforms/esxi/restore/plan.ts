@@ -39,18 +39,20 @@ export function goalOf(
     }
 
     if (original !== undefined && inPlace) return ok({name: original.name, isClone, original})
-    if (as !== undefined && (as.length > MAX_NAME_LENGTH || !/^\S(?:.*\S)?$/.test(as) || /\p{Cc}/u.test(as)))
+    if (as !== undefined && (as.length > MAX_NAME_LENGTH || !/^\S(?:.*\S)?$/.test(as) || /\p{Cc}/u.test(as))) {
       return fail('invalid-parameter', `--as: ${JSON.stringify(as)} is not a valid name for an ESXi VM`, {
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
+    }
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
     // If the config file has no UUID for the VM, the autopilot finds it by name. A clone must not get that name, or it
     // would be mistaken for the original.
     const isReserved = isClone && name === settings.vm && settings.uuid === undefined
-    if (isReserved || inventory.vms.some((vm) => vm.name === name))
+    if (isReserved || inventory.vms.some((vm) => vm.name === name)) {
       return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {
         hint: 'Choose another name with --as',
       })
+    }
     return ok({name, isClone})
   })
 }
@@ -76,8 +78,9 @@ export function planRestore(context: Context, request: RestoreRequest): ResultAs
     const inventory = yield* listVms(esxi)
     const goal = goalOf(context, request, inventory)
     // An interrupted restore may already have registered the VM.
-    if (isResumed && goal.isErr() && goal.error.kind === 'already-exists')
+    if (isResumed && goal.isErr() && goal.error.kind === 'already-exists') {
       return ok({preview, text: `would complete the restore of ${id}`, warnings: []})
+    }
     const {isClone, name, original} = yield* goal
     const described = {...preview, host: esxi.name, name, inPlace: original !== undefined}
     if (original === undefined) {

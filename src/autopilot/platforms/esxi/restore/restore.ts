@@ -187,16 +187,19 @@ function replacedVmNotes(
   const former = original === undefined ? 'their folder' : formatPath(folderOf(original.vmx))
   return readHardware(esxi, restored.ref).map(({disks}) => {
     const notes = [`the replaced VM is no longer registered. Its files are still in ${former}, until you delete them`]
-    if (original === undefined)
+    if (original === undefined) {
       notes.push('if you added a disk after the backup, its data is only in the files of the replaced VM')
+    }
     for (const {file, leftOut, slot} of disks) {
-      if (file !== undefined && leftOut !== undefined)
+      if (file !== undefined && leftOut !== undefined) {
         notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot} to the restored VM`)
+      }
     }
 
     for (const {file, slot} of formerDisks) {
-      if (file !== undefined && !disks.some((disk) => disk.slot === slot))
+      if (file !== undefined && !disks.some((disk) => disk.slot === slot)) {
         notes.push(`${slot} is not in the backup, and is no longer attached. Its data is only in ${formatPath(file)}`)
+      }
     }
 
     return notes

@@ -54,12 +54,13 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
           }).mapErr((failed) => (failed.kind === 'check-failed' || isBadDisk(failed) ? failed : notTestable(failed)))
           const guest = {...testGuest(context, folder, saved.hadTools), lacks: dropped}
           const registered = await register(esxi, vmx, folder)
-          if (registered.isErr())
+          if (registered.isErr()) {
             warnOnFailure(
               await guest.delete(),
               `delete the test folder ${folder} on ${esxi.name}`,
               context.autopilot.installation,
             )
+          }
           return registered.map(() => guest)
         })
       return esxi.session.transfer(() => inSession(context, create))

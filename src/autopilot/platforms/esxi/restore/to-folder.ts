@@ -47,8 +47,9 @@ function writeSparse(file: string, pieces: Pieces, sizeBytes: number): ResultAsy
     try {
       for await (const {bytes, offset} of pieces) {
         // Loop until everything is written. On a full disk, one write is cut short, and only the next one fails.
-        for (let done = 0; done < bytes.length;)
+        for (let done = 0; done < bytes.length;) {
           done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten
+        }
       }
 
       await handle.truncate(sizeBytes)

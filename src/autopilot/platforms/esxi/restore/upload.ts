@@ -87,8 +87,9 @@ export function uploadVm(context: Context, order: UploadRequest): ResultAsync<Up
  * lost, the hint says to rerun the restore, because a rerun deletes that folder.
  */
 function withLeftover(failed: Failure, folder: string): Failure {
-  if (!isOutcomeUnknown(failed))
+  if (!isOutcomeUnknown(failed)) {
     return {...failed, message: `${failed.message}. The folder ${folder} may still be on the host`}
+  }
   const hint = `Run the same command again, which also deletes the incomplete folder ${folder}`
   return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
 }
@@ -96,8 +97,9 @@ function withLeftover(failed: Failure, folder: string): Failure {
 /** Deletes the folder with a VM's uploaded files from all ESXi datastores. Fails like `Esxi.task`. */
 export function deleteUpload(esxi: Esxi, folder: string): ResultAsync<void, Failure> {
   return safeTry(async function* () {
-    for (const found of yield* findInDatastoreRoots(esxi, folder))
+    for (const found of yield* findInDatastoreRoots(esxi, folder)) {
       if (found.path === folder) yield* deleteFolder(esxi, found)
+    }
     return ok()
   })
 }
@@ -191,10 +193,11 @@ function chooseDatastores(
   const names = usable.map(({name}) => name)
   const {restoreDatastore: chosen} = settings
   const fallback = chosen ?? names[0]
-  if (fallback === undefined || !names.includes(fallback))
+  if (fallback === undefined || !names.includes(fallback)) {
     return fail('config-invalid', `${esxi.name} has no accessible datastore ${chosen ?? 'for the restore'}`, {
       hint: `Set restore_datastore to one of its datastores: ${names.join(', ') || 'none'}`,
     })
+  }
   const folderFor = (datastore: string): DatastorePath => ({
     datastore: chosen === undefined && names.includes(datastore) ? datastore : fallback,
     path: folder,
@@ -223,7 +226,7 @@ function checkSpace(
       saved.disks.filter(({datastore}) => placement.folderFor(datastore).datastore === name),
     )
     const neededBytes = uploadBytes + Math.min(uploadBytes, storedBytes)
-    if (neededBytes > freeBytes)
+    if (neededBytes > freeBytes) {
       return fail(
         'no-capacity',
         `${name} has ${formatSize(freeBytes)} free, but the restore needs ${formatSize(neededBytes)}`,
@@ -231,6 +234,7 @@ function checkSpace(
           hint: 'Disks are uploaded at their full size, then converted to thin disks. Free some space, or set restore_datastore',
         },
       )
+    }
   }
 
   return ok()

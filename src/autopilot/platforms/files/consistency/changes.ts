@@ -60,8 +60,9 @@ function isModified(before: ListedFile, after: ListedFile): boolean {
   const earlier = stateOf(before)
   if (state.isDirectory || earlier.isDirectory) return state.isDirectory !== earlier.isDirectory
   // FAT, SMB and FUSE filesystems may give an unchanged file a new inode number.
-  if (state.inode !== earlier.inode)
+  if (state.inode !== earlier.inode) {
     return state.changedAt !== earlier.changedAt || after.sizeBytes !== before.sizeBytes
+  }
   return !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
 }
 

@@ -148,8 +148,9 @@ class ConsistentReader {
         (folder) => instant === undefined || hasLiveFiles(folder, instant),
       )
       const isFinal = moved.length === 0 && missed.every((path) => this.#tooLarge.has(path))
-      if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS)
+      if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS) {
         return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle), moved)
+      }
 
       // Only a folder was moved. That needs neither a pause nor a copy.
       if (missed.length === 0) {
@@ -170,11 +171,12 @@ class ConsistentReader {
       warnOnFailure(removed, `delete ${this.files.folder}`, this.#host.programs)
     }
 
-    if (this.#healthy.size > 0 && this.#cleanupFailure === undefined)
+    if (this.#healthy.size > 0 && this.#cleanupFailure === undefined) {
       ignoreFailure(
         await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]}),
         'the containers run again, and their health does not affect the backup',
       )
+    }
   }
 
   /** Watches the files for a second, and returns their latest listing. */
@@ -232,8 +234,9 @@ class ConsistentReader {
     const interruption = yield* this.#interruption()
     if (interruption === undefined) {
       let instant = yield* this.#copy(before, programs)
-      for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++)
+      for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++) {
         instant = yield* this.#copy(instant.listing, programs)
+      }
       return ok(instant)
     }
 

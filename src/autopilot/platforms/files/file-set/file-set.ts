@@ -99,8 +99,9 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
 
       // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
       // one of the configured paths, because the user may have excluded the others.
-      if (missing.size === tops.length || stagedPaths.some((path) => missing.has(path)))
+      if (missing.size === tops.length || stagedPaths.some((path) => missing.has(path))) {
         throw new Error('the list of files is incomplete')
+      }
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
@@ -206,11 +207,12 @@ export function runScript(
     }
 
     const ended = await script.ended
-    if (ended.code === UNSUPPORTED)
+    if (ended.code === UNSUPPORTED) {
       return fail(
         'not-supported',
         `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
       )
+    }
     const warnings = isCutOff ? ok([]) : tarWarnings(program, ended, reading)
     if (warnings.isErr()) return err(warnings.error)
     if (consumed.isErr()) return fail('not-supported', consumed.error)

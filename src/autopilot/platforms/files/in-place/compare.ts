@@ -53,8 +53,9 @@ export function compare(
     if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
     // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
     // service.
-    if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode))
+    if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode)) {
       return false
+    }
     return hasSameLinks(wanted, file)
   }
 
@@ -133,8 +134,10 @@ function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
  */
 function replaceLinkGroups(tree: Tree): void {
   const changed = new Set<string | undefined>()
-  for (const {linkGroup, state} of tree.values())
+  for (const {linkGroup, state} of tree.values()) {
     if (linkGroup !== undefined && state !== 'same') changed.add(linkGroup)
-  for (const wanted of tree.values())
+  }
+  for (const wanted of tree.values()) {
     if (wanted.state === 'same' && changed.has(wanted.linkGroup)) wanted.state = 'different'
+  }
 }

@@ -62,8 +62,9 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
     // reset them on other files, which the user may have edited in the meantime.
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
-    if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))
+    if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type)) {
       withExtended.push(copyString(path))
+    }
   }
 
   return safeTry(async function* () {

@@ -52,8 +52,9 @@ export function runCommand(
     if (read.isErr()) running.stop()
     const [ended] = await Promise.all([running.ended, written])
     const failed = failureOfProgram({...program, command: words[0]!}, ended, accepted)
-    if (failed?.kind === 'task-failed')
+    if (failed?.kind === 'task-failed') {
       return err({...failed, message: `cannot ${action}: ${failed.message.replace(/^.*? exit code \d+: /, '')}`})
+    }
     if (failed !== undefined) return err(failed)
     return read.isOk() ? ok() : fail('task-failed', `cannot ${action}: ${(read.error as Error).message}`)
   }
@@ -104,8 +105,9 @@ export function withOpenDirectory(
   process.stdin.on('error', () => {})
   process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
   async function run(): Promise<Result<void, Failure>> {
-    for await (const pid of splitRecords(process.stdout as Chunks, '\0'))
+    for await (const pid of splitRecords(process.stdout as Chunks, '\0')) {
       if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`)
+    }
     const failed = failureOfProgram(program, await ended)
     return failed === undefined ? fail('task-failed', 'cannot open a folder for the restore') : err(failed)
   }

@@ -110,8 +110,9 @@ export function missingText(
   const nothing = problems.length > 0 ? `no file of ${backup} can be put back` : `no file of ${backup} is missing`
   const lines = folders.length === 0 ? [nothing] : [`${verb} ${counted(files, 'missing file')} from ${backup}:`]
   lines.push(...nameLines(names))
-  if (differing > 0)
+  if (differing > 0) {
     lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
+  }
   return lines.join('\n')
 }
 

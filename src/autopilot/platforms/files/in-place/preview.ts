@@ -23,8 +23,9 @@ export function withPreview(
   const {programs} = autopilot
   const {backup, inPlace, part, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
-  if (files.previewRestore === undefined || part !== undefined)
+  if (files.previewRestore === undefined || part !== undefined) {
     return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
+  }
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(
@@ -78,10 +79,12 @@ function withChangedFiles(
       .map((path) => toText(path))
       .sort()
     const lines = [plan.text]
-    if (changed.length > 0)
+    if (changed.length > 0) {
       lines.push(`${counted(changed.length, 'changed file')} would be replaced:`, ...nameLines(changed))
-    if (added.length > 0)
+    }
+    if (added.length > 0) {
       lines.push(`${counted(added.length, 'file')} that the backup lacks would be moved aside:`, ...nameLines(added))
+    }
     if (lines.length === 1) lines.push('no file has been added, or has changed its size or time, since the backup')
     return ok({...plan, preview: {...plan.preview, changedFiles: changed, addedFiles: added}, text: lines.join('\n')})
   }).orElse(({message}) =>

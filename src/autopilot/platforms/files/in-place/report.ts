@@ -60,8 +60,9 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
   const lines: Prose[] = databases.map((database) => `loaded ${database}`)
-  for (const {files, folder} of displaced)
+  for (const {files, folder} of displaced) {
     lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
+  }
   if (undo !== undefined) lines.push(prose`to undo the restore: ${undo}`)
   return {
     ...(displaced.length > 0 && {displaced}),

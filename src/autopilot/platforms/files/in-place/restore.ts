@@ -125,8 +125,9 @@ function restore(
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
       whileStopped(name, {...steps, start}, replace, () => hasChanged),
     )
-    if (restored.isErr())
+    if (restored.isErr()) {
       warnOnFailure(await loading.discard(), `delete the temporary database folders of ${name}`, autopilot.installation)
+    }
     if (restored.isErr()) return errWithUndo(restored.error, canUndo && hasChanged, name)
     warnOnFailure(await journal.complete(), `mark the restore of ${name} as complete`, autopilot.installation)
     const {value: loaded, warnings: started} = restored.value

@@ -151,8 +151,9 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): R
       const start = between[gap] ?? stored
       const name = rebase(start, folder, topName)
       const fileType = kinds[gap]
-      if (gap >= 0 && fileType !== 'missing')
+      if (gap >= 0 && fileType !== 'missing') {
         return err(obstacle(stored, `${toText(name)} is now a ${fileType} instead of a folder`))
+      }
       roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
     }
 

@@ -44,8 +44,9 @@ export function claimDataDirectory(
   if (root === undefined) return undefined
   const route = [...upwardsFrom(stored)].filter((path) => isWithin(path, root))
   if (route.some((path) => (contents.get(path)?.type ?? 'directory') !== 'directory')) return undefined
-  for (const path of [stored, ...[...allowed.keys()].filter((other) => isWithin(other, stored))])
+  for (const path of [stored, ...[...allowed.keys()].filter((other) => isWithin(other, stored))]) {
     if (!contents.has(path)) contents.set(path, {type: 'directory', state: 'missing'})
+  }
   claimed.push(stored)
   return toText(rebase(stored, root, allowed.get(root)!))
 }
@@ -76,8 +77,9 @@ export function siteOf(
   return safeTry(async function* () {
     const chosen = toBytes(part?.path ?? '/')
     for (const [path, {type}] of contents) if (!isWithin(path, chosen) && type !== 'directory') contents.delete(path)
-    if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen)))
+    if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen))) {
       return fail('not-found', `the backup does not contain ${part.path}`)
+    }
     const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
     const backedUp: ByteString[] = []
@@ -89,10 +91,11 @@ export function siteOf(
     const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
     const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
     const {pathOf, roots, tree} = placement
-    if (roots.length === 0)
+    if (roots.length === 0) {
       return fail('not-found', `the backup contains none of the current folders of ${name}`, {
         hint: 'Use --to DIR to inspect the backup, or --in-place to load its databases',
       })
+    }
 
     const loaded = compact(dataDirectories.map((path) => pathOf(path)))
     const unloaded = serverDirectories(request, placement, 'dump').filter((path) => !loaded.includes(path))
@@ -108,8 +111,9 @@ export function siteOf(
       ...absent,
       ...(metadataFolder === undefined ? [] : [metadataFolder]),
     ])
-    for (const path of tree.keys())
+    for (const path of tree.keys()) {
       if (isDisplaced(path) || innermost(path, protectedPaths) !== undefined) tree.delete(path)
+    }
 
     const site = {
       host,

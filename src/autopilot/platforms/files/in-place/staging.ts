@@ -145,7 +145,9 @@ export function stage(
         yield* encodeEntry({...entry, path: entryPath(path), link: `.${entryPath(target)}`}, take)
       } else if (entry.type === wanted.type) {
         yield* encodeEntry({...entry, path: entryPath(path)}, take)
-      } else continue
+      } else {
+        continue
+      }
       written.add(copyString(path))
     }
 
@@ -157,8 +159,9 @@ export function stage(
    * rename files whose path on the host differs from that in the backup.
    */
   function* completions(): Generator<ByteString> {
-    for (const [path, {mode, state, type}] of tree)
+    for (const [path, {mode, state, type}] of tree) {
       if (type === 'directory' && mode === undefined && state !== 'same') yield `mkdir -p ${quote(extractedPath(path))}`
+    }
     for (const path of changes.incoming) {
       const [from, to] = [extractedPath(path), stagedPath(path)]
       if (from !== to) yield `mkdir -p ${quote(parentOf(to))}; mv -T ${quote(from)} ${quote(to)}`
@@ -192,7 +195,9 @@ export function stage(
         // The other account could have replaced the folder, so create it again in a store that stays open.
         const open = [ENTER, OPEN_STORE, `open_store ${quote(base)}; rmdir ${quote(name)}; mkdir ${quote(name)}`]
         yield* withOpenDirectory(site, open, (store) => extract(base, `${store}/${name}`))
-      } else if (source.snapshot !== undefined) yield* extract(base, toText(displacedFolderIn(base, name)))
+      } else if (source.snapshot !== undefined) {
+        yield* extract(base, toText(displacedFolderIn(base, name)))
+      }
     }
 
     const remaining = [...completions()]

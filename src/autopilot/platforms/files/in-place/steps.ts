@@ -67,8 +67,9 @@ export function stepsOf(
 ): ResultAsync<Steps, Failure> {
   const {autopilot, files, service} = context
   const {programs} = autopilot
-  if (backup !== undefined && files.prepareRestore !== undefined)
+  if (backup !== undefined && files.prepareRestore !== undefined) {
     return files.prepareRestore(service, backup, programs).map((steps) => ({...steps, stopsService: true}))
+  }
 
   const stopsService = backup !== undefined && files.stop !== undefined
   let start: RestoreSteps['start'] = () =>

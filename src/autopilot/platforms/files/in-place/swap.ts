@@ -110,8 +110,9 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
     if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
     const asideOf = (path: ByteString): ByteString =>
       parentOf(displacedPath(path, displacementBase(path, site.roots, found), id))
-    for (const [target, group] of groupBy(paths, asideOf))
+    for (const [target, group] of groupBy(paths, asideOf)) {
       lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
+    }
     const arriving = paths.filter((path) => incoming.has(path))
     for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
       const names = group.map((path) => nameOf(path)).join(' ')
@@ -127,8 +128,9 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
     // the directory is needed.
     for (const directory of [...byDirectory.keys()].sort()) {
       const paths = byDirectory.get(directory)!
-      for (let start = 0; start < paths.length; start += MAX_NAMES)
+      for (let start = 0; start < paths.length; start += MAX_NAMES) {
         yield commandFor(directory, paths.slice(start, start + MAX_NAMES))
+      }
     }
   }
 

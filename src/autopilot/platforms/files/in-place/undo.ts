@@ -34,13 +34,15 @@ export function lastRestore(context: Context): ResultAsync<UndoableRestore, Fail
   return safeTry(async function* () {
     const attempts = yield* new Journal(autopilot, service).latest()
     const [first, last] = [attempts[0], attempts.at(-1)]
-    if (first === undefined || last === undefined)
+    if (first === undefined || last === undefined) {
       return fail('not-found', `${service.name} has no in-place restore to undo`)
+    }
     const stores = attempts.flatMap((attempt) => attempt.stores)
     const found = yield* existing(siteOf(context, last), stores)
     const deleted = stores.find((store) => !found.has(store))
-    if (deleted !== undefined)
+    if (deleted !== undefined) {
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
+    }
     // An interrupted restore can take several attempts, and all of them are undone together. Limit the undo to one path
     // only if they all restored just that path.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
@@ -59,8 +61,9 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
     const [first] = attempts
     // Only the latest restore can be undone. Without this check, retrying a finished undo would revert an older restore
     // too.
-    if (first?.id !== id)
+    if (first?.id !== id) {
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was undone`]})
+    }
     const site = siteOf(context, first)
     const stores: ByteString[] = []
     let hasChanged = false
@@ -112,8 +115,9 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
  * running.
  */
 function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): ResultAsync<Steps, Failure> {
-  if (attempt === undefined)
+  if (attempt === undefined) {
     return okAsync({roots: new Map(), stopsService: false, stop: () => okAsync(), start: () => okAsync([])})
+  }
   const {description, paths} = attempt
   const site = siteOf(context, attempt)
   async function* archive(): Chunks {

@@ -52,8 +52,9 @@ export function applyLeniently(
   const toSwitchOn = desired.find((resource) => isHostFirewall(resource) && resource.id === CLUSTER && isOn(resource))
   const resources = desired.map((resource) => (resource === toSwitchOn ? omitting(resource, 'enable') : resource))
   return safeTry(async function* () {
-    for (const {kinds} of STAGES)
+    for (const {kinds} of STAGES) {
       yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
+    }
     if (toSwitchOn !== undefined) {
       // Enable the firewall only if all of its rules and options were restored. With an incomplete rule set, it could
       // lock the user out.
@@ -155,8 +156,9 @@ class LenientRun {
       const resource = wanted.find((candidate) => isAbout(report, candidate))
       if (resource === undefined) continue
       const [problem] = report.problems ?? []
-      if (report.action === 'unknown' && problem !== undefined && isOutcomeUnknown(failureOf(problem)))
+      if (report.action === 'unknown' && problem !== undefined && isOutcomeUnknown(failureOf(problem))) {
         return err(failureOf(problem))
+      }
       if (report.action === 'none') {
         this.applied.set(keyOf(resource), report.title)
         continue

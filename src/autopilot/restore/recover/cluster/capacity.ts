@@ -49,11 +49,12 @@ export function checkCapacity(guests: readonly PlannedGuest[], target: TargetClu
           message: `the storage has ${formatSize(freeBytes)} free, but the guests need ${formatSize(required)}`,
           hint,
         })
-      } else if (maximum > freeBytes)
+      } else if (maximum > freeBytes) {
         findings.warnings.push({
           subject,
           message: `the storage has ${formatSize(freeBytes)} free, but the disks can grow to ${formatSize(maximum)}`,
         })
+      }
     }
   }
 

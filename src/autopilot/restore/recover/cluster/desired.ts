@@ -46,8 +46,9 @@ function withItemsOf(kind: string, settings: Settings, others: Settings, positio
       return [...roles, ...[other].flat().filter((role) => !roles.map(roleOf).includes(roleOf(role)))]
     }
 
-    if ((kind === 'pool' && key === 'storage') || (kind === 'user' && key === 'groups'))
+    if ((kind === 'pool' && key === 'storage') || (kind === 'user' && key === 'groups')) {
       return [...new Set(splitList([value, other].flat()))].sort().join(',')
+    }
     const {type} = splitKey(key)
     if (kind !== 'firewall' || type === 'option' || type === 'alias') return value
     const item = decodeItem(value)

@@ -52,8 +52,9 @@ export async function missingResourceOf(
   }
 
   if (key === 'hookscript' || key === 'cicustom') return missingVolumes([...parts.values()], host)
-  if (key === 'affinity' && Math.max(...value.split(/[,-]/).map(Number)) >= host.node.cpus)
+  if (key === 'affinity' && Math.max(...value.split(/[,-]/).map(Number)) >= host.node.cpus) {
     return {reason: `the node has only ${host.node.cpus} CPUs`}
+  }
   if (key === 'lxc.mount.entry') return missingRawMount(value, host)
   if (!isDiskKey(type, key) || key.startsWith('unused')) return undefined
 
@@ -62,8 +63,9 @@ export async function missingResourceOf(
   if (storage !== undefined || !volume.startsWith('/')) return undefined
   // Do not restore a passthrough disk that has an unstable name such as /dev/sdb. On new hardware, that name could be
   // the system disk.
-  if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume))
+  if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume)) {
     return {reason: `the device name ${volume} may refer to a different disk on this node`}
+  }
   return missingPath(volume, host)
 }
 
@@ -78,16 +80,18 @@ async function missingPath(path: string, {node, pathExists}: Host): Promise<Miss
 }
 
 async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {
-  for (const volume of volumes)
+  for (const volume of volumes) {
     if (storageOf(volume) !== undefined && !(await host.hasVolume(volume))) return {reason: `${volume} does not exist`}
+  }
   return undefined
 }
 
 async function missingRawMount(lines: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
   for (const line of lines.split('\n')) {
     const [source = ''] = line.split(/\s+/)
-    if (source.startsWith('/') && (await pathExists(node.name, source)) === false)
+    if (source.startsWith('/') && (await pathExists(node.name, source)) === false) {
       return {reason: `${source} does not exist`, isKept: true}
+    }
   }
 
   return undefined
@@ -123,10 +127,12 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
   for (const address of addresses.split(';')) {
     const devices = pciDevices(address, host)
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}
-    if (devices.some((device) => VITAL_PCI_CLASS.test(String(device['class']))))
+    if (devices.some((device) => VITAL_PCI_CLASS.test(String(device['class'])))) {
       return {reason: `the node may need the PCI device ${address} for its own disks or network`}
-    if (devices.some(({iommugroup}) => Number(iommugroup) < 0))
+    }
+    if (devices.some(({iommugroup}) => Number(iommugroup) < 0)) {
       return {reason: 'the IOMMU of the node is off, and PCI passthrough needs it'}
+    }
   }
 
   return undefined

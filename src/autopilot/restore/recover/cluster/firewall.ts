@@ -97,11 +97,13 @@ function lockOutRisk(
   const isOnNode = client.endpoint === 'localhost' || (endpoint !== undefined && isLoopback(endpoint))
   for (const node of nodes) {
     const own = networksOf(managementOf(node.interfaces, node.address)?.settings)
-    if (alias !== undefined && !own.some((cidr) => overlaps(alias, cidr.replace(/\/.*/, ''))))
+    if (alias !== undefined && !own.some((cidr) => overlaps(alias, cidr.replace(/\/.*/, '')))) {
       return `the firewall alias local_network does not contain the new address of ${node.name}`
+    }
     const local = alias === undefined ? own : [alias]
-    if (!isOnNode && !local.some((cidr) => client.addresses.some((address) => overlaps(cidr, address))))
+    if (!isOnNode && !local.some((cidr) => client.addresses.some((address) => overlaps(cidr, address)))) {
       return `this machine is not in the local network of ${node.name}`
+    }
   }
 
   return undefined

@@ -110,9 +110,11 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     } else if (occupant === undefined) {
       const {reader, ssh} = context
       const route = yield* restoreRoute(reader.pve, type, guest.savedConfig, node.name, ssh, {vmid, without})
-      if (route.via === 'refused') reason = defined({subject, message: route.failure.message, hint: route.failure.hint})
-      else if (route.via === 'ssh' && route.nodeAccess.length > 0)
+      if (route.via === 'refused') {
+        reason = defined({subject, message: route.failure.message, hint: route.failure.hint})
+      } else if (route.via === 'ssh' && route.nodeAccess.length > 0) {
         warnings.push({subject, message: `the restored guest gets access to its node: ${route.nodeAccess.join('; ')}`})
+      }
     }
 
     const plan: GuestPlan = {

@@ -30,11 +30,12 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
     const invalid = (reason: string, hint: string) =>
       fail<UserMap>('usage', `--map: invalid value "${value}": ${reason}`, {hint, details: {field: 'map', value}})
     const [, prefix, from, to] = /^(?:(storage|bridge|node):)?([\w.-]+)=([\w.-]+)$/.exec(value.trim()) ?? []
-    if (from === undefined || to === undefined)
+    if (from === undefined || to === undefined) {
       return invalid(
         'expected KIND:OLD=NEW',
         'For example: storage:local-lvm=local-zfs, bridge:vmbr1=vmbr0 or node:pve2=pve',
       )
+    }
 
     const allowed = KINDS.filter((kind) => prefix === undefined || kind === prefix)
     const [kind, other] = allowed.filter((candidate) => old[candidate].includes(from))
@@ -44,16 +45,19 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
       return invalid(`the old cluster had no ${kindLabel} named ${from}`, `Use a name from the old cluster: ${known}`)
     }
 
-    if (other !== undefined)
+    if (other !== undefined) {
       return invalid(
         `${from} is both a ${kind} and a ${other}, so --map is ambiguous`,
         `Use ${kind}:${value} or ${other}:${value}`,
       )
-    if (!available[kind].includes(to))
+    }
+    if (!available[kind].includes(to)) {
       return invalid(`the new cluster has no ${kind} named ${to}`, `Use one of ${listOf(available[kind])}`)
+    }
     const earlier = map[kind].get(from) ?? to
-    if (earlier !== to)
+    if (earlier !== to) {
       return invalid(`${from} is already mapped to ${earlier} by another --map`, 'Remove one of the two --map values')
+    }
     map[kind].set(from, to)
   }
 

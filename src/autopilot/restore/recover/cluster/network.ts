@@ -41,8 +41,9 @@ function carriesManagement({address, interfaces}: TargetNode, name: string, sett
   const stack = new Set([managementOf(interfaces, address)?.name ?? ''])
   for (const upper of stack) {
     const values = interfaces.get(upper)
-    for (const lower of [parentOf(upper, values), ...PORT_KEYS.flatMap((key) => splitList(values?.[key]))])
+    for (const lower of [parentOf(upper, values), ...PORT_KEYS.flatMap((key) => splitList(values?.[key]))]) {
       stack.add(lower)
+    }
   }
 
   const tag = tagOf(name, settings)
@@ -113,12 +114,13 @@ export class NetworkPlan {
     if (choice !== undefined && (choice !== name || name === management)) return mapTo(choice, CHOSEN)
     if (ofKind([...this.saved, ...this.target.present], 'sdn-vnet').some(({id}) => id === name)) return name
     if (name === oldManagement && management !== undefined) {
-      if (settings?.['bridge_vlan_aware'] === '1' && node.interfaces.get(management)?.['bridge_vlan_aware'] !== '1')
+      if (settings?.['bridge_vlan_aware'] === '1' && node.interfaces.get(management)?.['bridge_vlan_aware'] !== '1') {
         this.note(
           node,
           management,
           'the old management bridge was VLAN-aware but this one is not, so VLAN trunks do not work',
         )
+      }
       return mapTo(management, 'the management bridge has a different name on the new node')
     }
 
@@ -182,14 +184,16 @@ export class NetworkPlan {
     if (isManagement || carriesManagement(node, name, settings)) return
     const parent = parentOf(name, settings)
     const hasParent = this.allOn(node).has(parent) && this.renamed(parent) === parent
-    if (settings['type'] === 'vlan' && hasParent) this.add(oldNode, name, name)
-    else if (networksOf(settings).length > 0 && !this.plannedOn(node).has(name))
+    if (settings['type'] === 'vlan' && hasParent) {
+      this.add(oldNode, name, name)
+    } else if (networksOf(settings).length > 0 && !this.plannedOn(node).has(name)) {
       this.note(
         node,
         name,
         `the interface does not get its old address ${networksOf(settings).join(' and ')}`,
         'warning',
       )
+    }
   }
 
   /**
@@ -207,10 +211,11 @@ export class NetworkPlan {
     const patch: Record<string, string | null> = Object.fromEntries(unwritable.map((key) => [key, null]))
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)
     const base = old === undefined || isOvs ? {type: 'bridge', autostart: '1'} : old
-    if (base !== old)
+    if (base !== old) {
       lost.push(
         isOvs ? 'Open vSwitch and its ports' : 'bridge ports (the cluster export has no settings for this interface)',
       )
+    }
     if (name !== oldName) patch['comments'] = `${renamedFrom(oldName)} ${textOf(old, 'comments')}`.trim()
 
     const others = [...this.allOn(node)].filter(([other]) => other !== name)

@@ -52,13 +52,15 @@ export function readSaved(
     }))
     for (const {document, title} of resources) {
       const valid = savedFrom(JSON.parse(JSON.stringify(document, numbersAsText)) as Document)
-      if (valid === undefined)
+      if (valid === undefined) {
         manual.push({
           subject: title,
           message: 'this resource is not restored: its exported file is not valid',
           kind: 'failure',
         })
-      else saved.push(...valid)
+      } else {
+        saved.push(...valid)
+      }
     }
 
     return {saved, manual}

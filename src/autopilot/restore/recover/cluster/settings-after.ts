@@ -129,10 +129,11 @@ function addHa(resource: SavedResource, {nodes, target}: Translation, restored: 
   const guests = resource.kind === 'ha-resource' ? [resource.id] : splitList(resource.settings['resources'])
   // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
   // no other node to take over.
-  if (target.nodes.length === 1) selection.skip(resource, 'high availability needs several nodes')
-  else if (guests.some((sid) => !restored.has(sid.slice(3))))
+  if (target.nodes.length === 1) {
+    selection.skip(resource, 'high availability needs several nodes')
+  } else if (guests.some((sid) => !restored.has(sid.slice(3)))) {
     selection.skip(resource, 'the HA configuration refers to a guest that was not restored')
-  else {
+  } else {
     const preferred = new Map<string, string>()
     for (const entry of splitList(resource.settings['nodes'])) {
       const [old = '', ...priority] = entry.split(':')

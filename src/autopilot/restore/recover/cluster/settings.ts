@@ -39,12 +39,13 @@ export class Selection {
     }
 
     this.resources.push(resource)
-    if (hadSecret(resource))
+    if (hadSecret(resource)) {
       this.note(
         resource,
         'the password or token must be entered again, because secrets are not exported',
         'Enter the secret in the web interface',
       )
+    }
   }
 
   /** Leaves a resource out. By default that is no failure, because the resource has no use in the new cluster. */
@@ -98,10 +99,13 @@ export function settingsBefore(translation: Translation): Selection {
 
   for (const resource of saved) {
     const {kind, settings} = resource
-    if (['group', 'realm', 'role', 'token', 'user'].includes(kind)) addAccess(resource, translation, selection)
-    else if (kind.startsWith('sdn-')) addSdn(resource, translation, selection)
-    else if (kind.endsWith('-mapping')) selection.add(withMappedEntries(resource, nodes))
-    else if (kind === 'cluster') {
+    if (['group', 'realm', 'role', 'token', 'user'].includes(kind)) {
+      addAccess(resource, translation, selection)
+    } else if (kind.startsWith('sdn-')) {
+      addSdn(resource, translation, selection)
+    } else if (kind.endsWith('-mapping')) {
+      selection.add(withMappedEntries(resource, nodes))
+    } else if (kind === 'cluster') {
       const secret = Object.keys(settings).filter((key) => isMasked(settings[key]))
       // Leave out the cluster's bandwidth limit for now, because it would slow down restoring the guests. It is set
       // afterwards.
@@ -127,8 +131,9 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   // new installation.
   selection.add(id === 'root@pam' ? patched(resource, {enable: null, expire: null}) : resource)
   if (id === target.login || id === user || id === 'root@pam') return
-  if (kind === 'token')
+  if (kind === 'token') {
     selection.note(resource, 'the API token has a new secret', 'Give the new secret to the programs that use the token')
+  }
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
     const command = id.endsWith('@pve') ? runOn('node')`pveum passwd ${id}` : runOn('node')`adduser ${id.slice(0, -4)}`
     selection.note(

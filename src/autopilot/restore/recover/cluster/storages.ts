@@ -84,8 +84,9 @@ export async function planStorages(
     const isEnabled = exists(old.id) && settingsOf(target.present, 'storage', old.id)?.['disable'] !== '1'
     if (isEnabled || (hasFolder !== false && !needsPassword)) {
       resources.push(storage)
-      if (hasFolder === undefined)
+      if (hasFolder === undefined) {
         warnings.push({subject, message: `cannot check without SSH whether the disk of ${path} is mounted`})
+      }
       continue
     }
 
@@ -157,8 +158,9 @@ const accepts = (state: StorageState, content: string): boolean =>
 
 function obstacleOf({settings}: SavedResource): string | undefined {
   const type = textOf(settings, 'type')
-  if (type !== 'dir' && !SERVER_TYPES.has(type))
+  if (type !== 'dir' && !SERVER_TYPES.has(type)) {
     return `storages of the type ${type} must be set up on the node by hand`
+  }
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked)
     ? 'the encryption key or mount password is not in the cluster export'

@@ -110,8 +110,9 @@ export class CredentialFiles implements Credentials {
    * `conflict` if it is taken, and `unexpected` if the file cannot be written.
    */
   create(name: string, scope: Scope): Result<string, Failure> {
-    if (!NAME.test(name))
+    if (!NAME.test(name)) {
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
+    }
     if (BUILT_IN.has(name) || this.#created().some((token) => token.name === name)) {
       return fail('conflict', `token "${name}" already exists`, {
         hint: prose`Choose another name, or run: ${homelab`autopilot token revoke ${name}`}`,
@@ -130,10 +131,11 @@ export class CredentialFiles implements Credentials {
    */
   revoke(name: string): Result<TokenRow, Failure> {
     const row = this.list().find((token) => token.name === name)
-    if (row === undefined)
+    if (row === undefined) {
       return fail('not-found', `token "${name}" not found`, {
         hint: prose`To list the tokens: ${homelab`autopilot token list`}`,
       })
+    }
     if (row.scope !== 'push' && row.file === undefined) {
       fs.rmSync(this.#path(`${CREATED}/${name}`))
       return ok(row)

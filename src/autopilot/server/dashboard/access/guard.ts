@@ -58,8 +58,9 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
     const isChange = !READING.has(c.req.method)
     // Browsers set `Sec-Fetch-Site` when another website has triggered the request.
     const site = c.req.header('Sec-Fetch-Site') ?? 'same-origin'
-    if (isForeign || (isChange && ((origin === undefined && bearerOf(c) === undefined) || site !== 'same-origin')))
+    if (isForeign || (isChange && ((origin === undefined && bearerOf(c) === undefined) || site !== 'same-origin'))) {
       return refuse(c, failure('permission', 'requests from other websites are refused'))
+    }
     return next()
   }
 }
@@ -98,11 +99,13 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
     if (token === undefined) return askForToken(c, attempt)
     const refusal = scopeRefusal(c, token)
     if (refusal !== undefined) return refuse(c, refusal)
-    if (isChange && isReadOnly)
+    if (isChange && isReadOnly) {
       return refuse(c, failure('permission', 'this dashboard is read-only: the daemon was started with --read-only'))
+    }
     const formKey = createHmac('sha256', credentials.signingKey()).update(`form ${token.hash}`).digest('base64url')
-    if (isChange && bearer === undefined && !isSame((await formOf(c))['key'] ?? '', formKey))
+    if (isChange && bearer === undefined && !isSame((await formOf(c))['key'] ?? '', formKey)) {
       return refuse(c, failure('permission', 'this form is out of date; go back and reload the page'))
+    }
 
     const visitor: Visitor = {
       token,
@@ -138,8 +141,9 @@ function scopeRefusal(c: Context, token: Token): Failure | undefined {
   const scopes =
     routes.length === 0 ? ['view' as const] : routes.map(({method, path}) => ROUTE_SCOPES[`${method} ${path}`])
   for (const scope of scopes) {
-    if (scope === undefined)
+    if (scope === undefined) {
       return failure('permission', 'this request cannot be made with a token, regardless of its scope')
+    }
     if (hasScope(token, scope)) continue
     return failure('permission', `this request needs the scope "${scope}", but the token has "${token.scope}"`, {
       hint: prose`To create a token with that scope: ${homelab`autopilot token create NAME --scope ${scope}`}`,

@@ -46,9 +46,11 @@ export class Charts {
     const series = container.dataset['series'] === 'restores' ? RESTORES : RESPONSES
     const data = series.dataOf((await response.json()) as ServiceResponse)
     const known = this.#drawn.get(container)
-    if (known === undefined)
+    if (known === undefined) {
       this.#drawn.set(container, draw(container, series, data, container.dataset['zone'] ?? 'UTC'))
-    else known.setData(data)
+    } else {
+      known.setData(data)
+    }
   }
 }
 

@@ -10,10 +10,12 @@ export function patch(current: Node, next: Node): void {
   }
 
   // Keep the `open` attribute, so that a refresh does not collapse a `<details>` element that the user has expanded.
-  for (const {name} of [...current.attributes])
+  for (const {name} of [...current.attributes]) {
     if (name !== 'open' && !next.hasAttribute(name)) current.removeAttribute(name)
-  for (const {name, value} of next.attributes)
+  }
+  for (const {name, value} of next.attributes) {
     if (current.getAttribute(name) !== value) current.setAttribute(name, value)
+  }
   // Leave the contents of a chart element unchanged. The browser draws the chart, so it is missing from the server's
   // HTML.
   if (current.hasAttribute('data-chart')) return

@@ -22,12 +22,13 @@ interface BackupListProps {
  */
 export function BackupList(props: BackupListProps) {
   const {backup, backups} = props.service
-  if (backups.length === 0)
+  if (backups.length === 0) {
     return (
       <p class="quiet">
         {backup === 'off' ? 'The config file turns backups off for this service.' : 'No backups yet.'}
       </p>
     )
+  }
   const expanded = backups.filter(({heldBy}, index) => index < MAX_EXPANDED || heldBy !== undefined)
   const older = backups.filter((row) => !expanded.includes(row))
   return (

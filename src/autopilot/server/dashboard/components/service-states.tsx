@@ -47,8 +47,9 @@ export function HealthState({service}: Pick<StateProps, 'service'>) {
 
 export function BackupState({clock, service}: StateProps) {
   if (service.run === undefined && service.state === 'pending') return <State tone="warn">pending</State>
-  if (service.run === undefined)
+  if (service.run === undefined) {
     return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
+  }
   return (
     <State tone="busy">
       <a href={`/runs/${service.run}`}>in progress</a>

@@ -20,8 +20,9 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   const primary = preferredActions(view).find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, action]): OfferedAction => {
     const label = action.labelFor?.(service) ?? action.label
-    if (name === 'mute' && view.mutedUntil !== undefined)
+    if (name === 'mute' && view.mutedUntil !== undefined) {
       return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
+    }
     if (name === primary) return {name, label, style: 'primary'}
     return {name, label, style: action.isDestructive ? 'danger' : 'secondary'}
   })

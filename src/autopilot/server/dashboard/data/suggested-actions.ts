@@ -58,9 +58,11 @@ function matchOf(line: CommandLine, autopilot: Autopilot): {name: string; subjec
   const keyOf = ({commands, place}: CommandLine): string => JSON.stringify([place.kind, commands])
   const wanted = keyOf(line)
   for (const subject of line.commands.flat().filter((word) => typeof word === 'string')) {
-    for (const [name, commandFor] of Object.entries(COMMANDS))
-      if (commandLinesIn(autopilot.adapt(commandFor(subject))).some((own) => keyOf(own) === wanted))
+    for (const [name, commandFor] of Object.entries(COMMANDS)) {
+      if (commandLinesIn(autopilot.adapt(commandFor(subject))).some((own) => keyOf(own) === wanted)) {
         return {name, subject}
+      }
+    }
   }
 
   return undefined

@@ -93,11 +93,12 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
   const backedUp = services.filter((service) => hasBackups(service)).length
   const isDown = causes.some((cause) => cause.isDown)
   if (count === 0) return ['idle', 'The config file has no services']
-  if (troubled > 0)
+  if (troubled > 0) {
     return [
       services.some(({state}) => state === 'problem') ? 'bad' : 'warn',
       `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,
     ]
+  }
   if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
   if (findings > 0) return ['warn', `${counted(findings, 'finding')} to review`]
   if (unchecked > 0) return ['warn', `No recent health check for ${counted(unchecked, 'service')}`]

@@ -25,7 +25,7 @@ describe('subtrees of tar archives', () => {
   })
   afterEach(() => fs.rmSync(home, {recursive: true, force: true}))
 
-  for (const options of [['--format=gnu'], ['--format=posix'], ['--format=posix', '--sparse']])
+  for (const options of [['--format=gnu'], ['--format=posix'], ['--format=posix', '--sparse']]) {
     it(`hard links get the contents that are stored outside of the subtree, with ${options.join(' ')}`, async () => {
       const outsideLinks = [{stored: `/data/a${LONG}`, link: `/data/trip/${LONG}`}]
       const input = await buffer(subtreeOf(Readable.from([pack(...options)]), {path: '/data/trip', outsideLinks}))
@@ -36,6 +36,7 @@ describe('subtrees of tar archives', () => {
       expect([mode & 0o777, nlink]).to.deep.equal([0o640, 2])
       expect(fs.readFileSync(at('out/data/trip/first')).equals(fs.readFileSync(at('data/trip/first')))).to.equal(true)
     })
+  }
 
   it('an archive that is cut off after the subtree is rejected', async () => {
     const archive = pack('--blocking-factor=1').subarray(0, -1024)

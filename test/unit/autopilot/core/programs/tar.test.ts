@@ -109,16 +109,18 @@ describe('tar streams', () => {
   it('rejects an archive that is cut off, even after a file that ends with zeros', async () => {
     fs.writeFileSync(at('zeros'), Buffer.alloc(2048))
     const archive = tar('--format=ustar', 'zeros', 'data/a.txt')
-    for (const bytes of [100, 2048, 2560, 3584, 4096])
+    for (const bytes of [100, 2048, 2560, 3584, 4096]) {
       expect(await problemOf(archive.subarray(0, bytes))).to.equal('the end of the archive is missing')
+    }
     expect(await problemOf(archive)).to.equal('none')
   })
 
   it('rejects a damaged header, and passes data that is no archive on unchanged', async () => {
     const archive = tar('--format=posix', 'data/a.txt').fill('x', 1024, 1030)
     expect(await problemOf(archive)).to.equal('invalid tar header')
-    for (const data of [archive, archive.subarray(0, 700)])
+    for (const data of [archive, archive.subarray(0, 700)]) {
       expect((await buffer(withoutProcessIds(inChunks(data, 300)))).equals(data)).to.equal(true)
+    }
   })
 
   it('rejects endless global records, which would fill the memory', async () => {

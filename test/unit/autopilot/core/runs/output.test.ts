@@ -13,10 +13,11 @@ const RESULTS: Record<string, (dated: object) => object> = {
 }
 
 describe('stepOutput', () => {
-  for (const [kind, resultWith] of Object.entries(RESULTS))
+  for (const [kind, resultWith] of Object.entries(RESULTS)) {
     it(`renames only the times of backups in ${kind}, and keeps the order of the fields`, () => {
       const step = {service: 'db', outcome: 'ok', phases: [{time: TIME, text: 'started'}]}
       const output = stepOutput({...step, result: resultWith({time: TIME})} as StepRow)
       expect(JSON.stringify(output)).to.equal(JSON.stringify({...step, result: resultWith({createdAt: TIME})}))
     })
+  }
 })

@@ -185,8 +185,9 @@ describe('a Proxmox storage', () => {
     ])
     for (const external of replicas.slice(1)) {
       expect(external).to.include({isAuthentic: true, isExternal: true})
-      for (const claimed of [external.receipt, receipt(external.receipt.id)])
+      for (const claimed of [external.receipt, receipt(external.receipt.id)]) {
         expect((await destination.delete([claimed]))._unsafeUnwrapErr().kind).to.equal('protected')
+      }
     }
 
     expect(replicas[0]).to.deep.include({

@@ -6,13 +6,15 @@ function openError(cause: string, address: string): string {
 }
 
 describe("restic's error for a missing repository", () => {
-  for (const cause of ['unexpected HTTP response (404)', 'Stat: b2_download_file_by_name: 404: ', 'StatusCode=404'])
+  for (const cause of ['unexpected HTTP response (404)', 'Stat: b2_download_file_by_name: 404: ', 'StatusCode=404']) {
     it(`is recognized by the HTTP status in "${cause}"`, () => {
       expect(openError(cause, 'rest:https://nas/lab')).to.match(NO_REPOSITORY)
     })
+  }
 
-  for (const address of ['s3:https://nas:34043/lab', 's3:https://nas/lab-404', 'rest:https://u404123.example.com/'])
+  for (const address of ['s3:https://nas:34043/lab', 's3:https://nas/lab-404', 'rest:https://u404123.example.com/']) {
     it(`is not confused with a certificate error at ${address}`, () => {
       expect(openError('x509: certificate signed by unknown authority', address)).not.to.match(NO_REPOSITORY)
     })
+  }
 })

@@ -35,7 +35,8 @@ describe('the account that loads a dump on a host', () => {
   })
 
   it('a dump is never loaded as root on a host', async () => {
-    for (const runAs of ['root', '00:100'])
+    for (const runAs of ['root', '00:100']) {
       expect((await choose(runAs))._unsafeUnwrapErr().message).to.contain('as root, because a dump can run commands')
+    }
   })
 })

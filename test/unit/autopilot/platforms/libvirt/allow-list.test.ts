@@ -21,8 +21,9 @@ describe('consoles of restored libvirt guests', () => {
     })
 
     it(`no guest gets a ${name} on the network`, async () => {
-      for (const isIsolated of [true, false])
+      for (const isIsolated of [true, false]) {
         expect(await forbidden(`<${name} type="tcp"/>`, isIsolated)).to.deep.equal([`${name} (tcp)`])
+      }
     })
   }
 })

@@ -58,8 +58,9 @@ async function refresh(
   expect(refreshed.isOk()).to.equal(true)
   const settings = autopilotSettings(raw, [], READING, state.guests())
   const receipt = {id: 'a', run: 'r', time: 0, sizeBytes: 1}
-  for (const service of settings.services)
+  for (const service of settings.services) {
     if (!catalog.hasReplicas(service.name)) catalog.save(primaryTarget(settings, service), {receipt, observations: []})
+  }
   return settings.services
 }
 
@@ -139,8 +140,9 @@ describe('guests: all', () => {
           const isListedTwice = vmid === 100 && name === 'db' && own.some((service) => service.name === 'web')
           const found = servicesOf(vmid, services, guests)
           expect(found.length, `services of ${vmid}: ${found.join(', ')}`).to.be.within(1, isListedTwice ? 2 : 1)
-          if (identity !== '' && !isOffline)
+          if (identity !== '' && !isOffline) {
             expect(entries.filter((entry) => entry.isGone && entry.identity === identity)).to.deep.equal([])
+          }
         }
 
         const again = await refresh(records, guests, file)
@@ -160,8 +162,9 @@ describe('guests: all', () => {
 
   it('keeps a listed service with its guest while another guest has the same name', async () => {
     const records = await newRecords()
-    for (const name of ['scratch', 'db', 'scratch'])
+    for (const name of ['scratch', 'db', 'scratch']) {
       expect(await owners(records, [db, {...scratch, name}]), name).to.have.members(['db 100', 'scratch 103'])
+    }
   })
 
   it('moves a listed service to the guest that replaces its renamed guest', async () => {

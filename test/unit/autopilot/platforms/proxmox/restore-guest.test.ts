@@ -16,8 +16,9 @@ describe('hints of a failed guest restore', () => {
 
   it('a refusal that needs a flag which the autopilot lacks points to the direct restore', () => {
     const failures = refusals.map(([kind, details]) => failure(kind, '', {details}))
-    for (const failed of [...failures, failure('refused', '', {hint: OTHER_STORAGE})])
+    for (const failed of [...failures, failure('refused', '', {hint: OTHER_STORAGE})]) {
       expect(String(withOwnFlags(failed).hint)).to.contain('homelab proxmox backup restore --help')
+    }
   })
 
   it('a failed restore keeps the command that restores its safety copy', () => {

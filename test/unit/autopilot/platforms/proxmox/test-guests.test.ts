@@ -223,8 +223,9 @@ describe('test guests', () => {
       )
     const name = 'vzdump-qemu-200-2026_01_31-03_30_59.vma.zst'
     expect(nameFor(name)).to.equal('vzdump-qemu-200-2026_01_31-03_30_00.vma')
-    for (const forged of [`../../${name}`, `${name}/../x`, `${name}\n`, name.replace('qemu', 'lxc'), ''])
+    for (const forged of [`../../${name}`, `${name}/../x`, `${name}\n`, name.replace('qemu', 'lxc'), '']) {
       expect(nameFor(forged), forged).to.equal('refused')
+    }
   })
 
   it('a test guest is not deleted after someone has removed its tags or reused its VMID', async () => {

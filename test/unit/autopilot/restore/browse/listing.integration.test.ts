@@ -31,8 +31,9 @@ describe('single files and folders of an archive', () => {
   it('a path outside of the current folders of the service is not restored in place', async () => {
     lab.service = {...lab.service, paths: [path.join(lab.source, 'trip')]}
     lab.write('cat.jpg', 'today')
-    for (const wanted of [path.join(lab.source, 'cat.jpg'), lab.source])
+    for (const wanted of [path.join(lab.source, 'cat.jpg'), lab.source]) {
       expect((await failed(lab.restorePath(wanted))).message).to.contain('outside of the folders of photos')
+    }
     expect(fs.readFileSync(path.join(lab.source, 'cat.jpg'), 'utf8')).to.equal('today')
   })
 

@@ -83,8 +83,9 @@ describe('the record of backup tests', () => {
     })
     const property = fc.asyncProperty(fc.array(attempt, {maxLength: 30, size: 'max'}), async (attempts) => {
       const record = newRecord()
-      for (const [index, {guest, night, result}] of attempts.entries())
+      for (const [index, {guest, night, result}] of attempts.entries()) {
         record.add(backupTest({...guest, result, backup: backup(400 - 24 * night), testedAt: hoursAgo(40 - index)}))
+      }
       const {audit, dashboard, metrics, report, status} = await outputsOf(record)
 
       for (const {name, vmid} of GUESTS) {

@@ -131,8 +131,9 @@ describe('isolation of restored containers', () => {
     let home: string
     beforeEach(() => {
       home = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-mounts-')))
-      for (const name of ['root/app/config', 'root/volume', 'scratch/db', 'private/keys'])
+      for (const name of ['root/app/config', 'root/volume', 'scratch/db', 'private/keys']) {
         fs.mkdirSync(path.join(home, name), {recursive: true})
+      }
     })
     afterEach(() => fs.rmSync(home, {recursive: true}))
 

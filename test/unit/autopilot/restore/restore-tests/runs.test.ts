@@ -341,8 +341,9 @@ describe('restore tests', () => {
       ['over', 'restore-test'],
       ['active', 'restore-test'],
       ['backup', 'backup'],
-    ] as const)
+    ] as const) {
       state.addRun(run, kind, [run])
+    }
     state.startStep('active', 'active')
     guests = new Map(['over', 'active', 'backup', 'elsewhere'].map((run, at) => [900 + at, run]))
     expect((await tests().sweep())._unsafeUnwrap().map(({name}) => name)).to.deep.equal(['g900'])

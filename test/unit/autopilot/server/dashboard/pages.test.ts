@@ -158,8 +158,9 @@ describe('pages of the dashboard', () => {
 
   it('the overview names a disconnected copy destination once, and still shows other problems', async () => {
     store(NOW - 9 * HOUR_MS)
-    for (const target of copyTargets(SETTINGS, SETTINGS.services))
+    for (const target of copyTargets(SETTINGS, SETTINGS.services)) {
       autopilot.catalog.recordScan(target, {message: '/mnt/usb is not mounted', isOffline: true})
+    }
     observe(monitored('service', 'db'), {state: 'down', problem: 'db.lan answered 502'})
     const page = await get('/')
     expect(page).to.contain('Copy destination usb is offline').and.contain('db.lan answered 502')
@@ -169,8 +170,9 @@ describe('pages of the dashboard', () => {
 
   it('the overview shows outages once and above warnings, whether they affect one service or several', async () => {
     store(NOW - 9 * HOUR_MS)
-    for (const target of copyTargets(SETTINGS, SETTINGS.services))
+    for (const target of copyTargets(SETTINGS, SETTINGS.services)) {
       autopilot.catalog.recordScan(target, {message: '/mnt/usb is not mounted', isOffline: true})
+    }
     const db = monitored('service', 'db')
     const lab = monitored('service', 'lab')
     const titles = async () => (await get('/')).match(/db is down|2 services: timeout|usb is offline/g)
@@ -305,8 +307,9 @@ describe('pages of the dashboard', () => {
   it('the forecast is never below the present use', async () => {
     store(NOW - 9 * HOUR_MS)
     const receipt = {id: 'tiny', run: 'tiny', time: NOW - HOUR_MS, sizeBytes: 5}
-    for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service)))
+    for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service))) {
       autopilot.catalog.save(target, {receipt, observations: []})
+    }
     await get('/backups')
     await new Promise(setImmediate)
     expect(await get('/backups')).to.contain('Uses about 2 GiB. Forecast: up to 2 GiB')

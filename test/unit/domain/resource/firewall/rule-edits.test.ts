@@ -39,8 +39,9 @@ describe('the edits of a list of firewall rules', () => {
         for (const edit of ruleEdits(present, wanted)) {
           expect(edit.expected).to.deep.equal(rules)
           rules = edited(rules, edit)
-          for (const port of PORTS)
+          for (const port of PORTS) {
             expect(verdict(rules, port)).to.be.oneOf([verdict(present, port), verdict(wanted, port)])
+          }
         }
 
         expect(rules).to.deep.equal(wanted)

@@ -91,8 +91,9 @@ describe('the paths that a restore of a Docker service replaces', () => {
   })
 
   it('a path that another running container writes to is refused unless it is excluded', () => {
-    for (const path of ['/data', '/data/app', '/data/app/inbox'])
+    for (const path of ['/data', '/data/app', '/data/app/inbox']) {
       expect(choose(['/data/app'], {}, neighbor(path))).to.contain('other running containers write to it (other)')
+    }
     expect(choose(['/data'], {}, {...neighbor('/data'), exclude: ['/data']})).to.deep.include({kept: ['/data']})
   })
 

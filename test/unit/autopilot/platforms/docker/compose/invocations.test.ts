@@ -76,8 +76,9 @@ describe('the labels of Compose containers', () => {
   })
 
   it('ignores a project folder that is relative or contains control characters', async () => {
-    for (const value of ['--help', 'app', '/srv/a\nb', '/srv/\u001B[2J'])
+    for (const value of ['--help', 'app', '/srv/a\nb', '/srv/\u001B[2J']) {
       expect(await read({working_dir: value})).to.equal(undefined)
+    }
   })
 
   it('takes the files of a stack from the volume of Portainer, but not from that of another container', async () => {

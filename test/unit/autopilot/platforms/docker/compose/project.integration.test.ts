@@ -53,8 +53,9 @@ describe('a Compose project', () => {
   /** Puts programs before the real ones. */
   function stubs(scripts: Readonly<Record<string, string>>): Programs {
     fs.mkdirSync(at('bin'), {recursive: true})
-    for (const [name, script] of Object.entries(scripts))
+    for (const [name, script] of Object.entries(scripts)) {
       fs.writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, {mode: 0o755})
+    }
     return new Programs({...process.env, PATH: `${at('bin')}:/usr/bin:/bin`})
   }
 
@@ -71,8 +72,9 @@ describe('a Compose project', () => {
 
   beforeEach(() => {
     folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-compose-')))
-    for (const name of ['project/inside', 'volume', 'media', 'device', 'anonymous'])
+    for (const name of ['project/inside', 'volume', 'media', 'device', 'anonymous']) {
       fs.mkdirSync(at(name), {recursive: true})
+    }
     fs.symlinkSync('media', at('link'))
     fs.writeFileSync(at('config'), CONFIG.replaceAll('FOLDER', folder))
   })

@@ -112,8 +112,9 @@ describe('restores in place', () => {
     })
 
     it('a marker cannot hide other files: they are reported, or backed up if the source itself is marked', async () => {
-      for (const name of ['.homelab-backups', ARCHIVE])
+      for (const name of ['.homelab-backups', ARCHIVE]) {
         for (const folder of ['.', 'usb']) lab.write(`${folder}/${name}`, 'x')
+      }
       lab.write('usb/letter', 'x')
       const {backup, leftOut} = await succeeded(lab.backUp())
       expect(leftOut?.map(({name}) => name)).to.deep.equal([path.join(lab.source, 'usb/letter')])

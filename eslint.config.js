@@ -235,11 +235,22 @@ const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) =>
 
 /** Project-specific rules. General rules are in .oxlintrc.json. */
 export default defineConfig(
-  {ignores: ['src/schema/data/']},
+  {ignores: ['src/schema/data/', 'test/fixtures/']},
   {linterOptions: {reportUnusedDisableDirectives: 'error'}},
   {
-    files: ['src/**/*.{ts,tsx}'],
+    files: ['{src,test,scripts}/**/*.{ts,tsx,js,mjs,cjs}'],
     languageOptions: {parser},
+    rules: {
+      'padding-line-between-statements': [
+        'error',
+        {blankLine: 'always', prev: ['if', 'for'], next: '*'},
+        {blankLine: 'any', prev: ['if', 'for'], next: ['if', 'return']},
+        {blankLine: 'always', prev: 'multiline-block-like', next: '*'},
+      ],
+    },
+  },
+  {
+    files: ['src/**/*.{ts,tsx}'],
     plugins: {boundaries, house: houseRules},
     settings: {
       'boundaries/dependency-nodes': ['import', 'dynamic-import', 'export'],

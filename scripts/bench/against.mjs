@@ -18,6 +18,7 @@ function run(program, args, cwd) {
 /** Returns the CPU time of all finished child processes in milliseconds. Linux counts it in hundredths of a second. */
 function childrenTime() {
   if (!fs.existsSync('/proc/self/stat')) return Number.NaN
+
   const fields = fs
     .readFileSync('/proc/self/stat', 'utf8')
     .replace(/^.*\) /, '')
@@ -44,6 +45,7 @@ export async function benchAgainst({commit, others, root, runs, timed}) {
       times: [],
     }))
     for (const {argv, env} of cases) await timed(argv, env)
+
     for (let round = 0; round < runs; round++) {
       for (const it of round % 2 === 0 ? cases : cases.toReversed()) {
         const before = childrenTime()

@@ -63,6 +63,7 @@ async function longestCheckDelay(homelab, env, folder) {
   let longestMs = 0
   const server = http.createServer((_, response) => {
     if (lastMs !== undefined) longestMs = Math.max(longestMs, performance.now() - lastMs)
+
     lastMs = performance.now()
     response.end()
   })

@@ -57,6 +57,7 @@ export async function benchAudit({environment, homelab, root, scratch}) {
     if (guests.filter(({state}) => state === 'ok').length !== GUESTS) {
       throw new Error(`expected ${GUESTS} healthy guests: ${findings.map(({message}) => message).join('; ')}`)
     }
+
     return [
       ['requests', counts.all],
       ['requests per guest', counts.all / GUESTS],

@@ -78,6 +78,7 @@ async function measure(name, scale) {
 /** @param figure a number, or numbers by the form of the backup */
 function judge(figure, {isMet, unit}) {
   if (figure === undefined) return {text: 'failed', isMet: false}
+
   const values = typeof figure === 'number' ? [['', figure]] : Object.entries(figure)
   const texts = values.map(([form, value]) => `${form} ${Number(value.toFixed(value < 10 ? 2 : 0))}${unit}`.trim())
   return {text: texts.join(', '), isMet: values.every(([, value]) => isMet(value))}
@@ -88,6 +89,7 @@ export async function benchBackups(names, scale) {
   const restic = execFileSync(resticPath(), ['version'], {encoding: 'utf8'}).split(' ', 2).join(' ')
   const results = new Map()
   for (const name of names) if (SCENARIOS[name].isBackground) results.set(name, measure(name, scale))
+
   for (const name of names) if (!results.has(name)) results.set(name, await measure(name, scale))
 
   const lines = ['| Measure | Target | Measured |', '| --- | --- | --- |']
@@ -97,6 +99,7 @@ export async function benchBackups(names, scale) {
     for (const [figure, description, target] of SCENARIOS[name].rows) {
       const {isMet, text} = judge(figures[figure], target)
       if (!isMet) missed++
+
       lines.push(`| ${description} | ${target.text} | ${text}${isMet ? '' : ' (missed)'} |`)
     }
   }

@@ -130,6 +130,7 @@ function timed([program, ...args], extra = {}) {
 async function interleaved(cases, rounds) {
   const times = cases.map(() => [])
   for (const {argv, env} of cases) await timed(argv, env)
+
   for (let round = 0; round < rounds; round++) {
     for (const [i, {argv, env}] of cases.entries()) times[i].push(await timed(argv, env))
   }
@@ -331,6 +332,7 @@ async function diffRequests() {
   const [, , perGuest] = measured.find(([name]) => name === 'diff -f cluster')
   const isOver = perGuest > MAX_REQUESTS_PER_GUEST
   if (isOver) missed++
+
   console.log(
     `\ndiff makes ${perGuest.toFixed(2)} requests per guest: ${isOver ? 'over' : 'within'} ${MAX_REQUESTS_PER_GUEST}`,
   )
@@ -422,6 +424,7 @@ async function main() {
   const known = [...regular, 'pause', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
+
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
@@ -436,6 +439,7 @@ async function main() {
   if (chosen.includes('changes')) {
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
   }
+
   if (chosen.includes('transfer')) missed += await benchTransfer(scale)
   if (chosen.includes('pause')) {
     const pauses = benchPause()

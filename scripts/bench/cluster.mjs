@@ -117,6 +117,7 @@ export function daemonWrites(scaled) {
     await setTimeout(scaled(WARM_UP_MINUTES) * 60_000)
     const before = writtenBytes()
     if (before === 0 || checks === 0) throw new Error(`the daemon is not working, or ${lab.folder} is not on a disk`)
+
     const minutes = scaled(MEASURED_MINUTES)
     await setTimeout(minutes * 60_000)
     return {megabytesPerHour: ((writtenBytes() - before) / 1e6) * (60 / minutes)}

@@ -18,6 +18,7 @@ export async function startCountedCluster({environment, root}, changes, {onAnswe
     counts.open--
     onAnswer?.(request)
   }
+
   const before = (request) => {
     counts.all++
     counts.peak = Math.max(counts.peak, ++counts.open)

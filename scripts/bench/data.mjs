@@ -33,6 +33,7 @@ export async function makeTree(root, contentsOf, count) {
   let bytes = 0
   for (let index = 0; index < count; index++) {
     if (index % FILES_PER_FOLDER === 0) fs.mkdirSync(path.dirname(path.join(root, nameOf(index))), {recursive: true})
+
     bytes += write(index)
     // The servers of other scenarios run in this process, and must keep answering.
     await setImmediate()
@@ -41,6 +42,7 @@ export async function makeTree(root, contentsOf, count) {
   const change = (share) => {
     for (let changed = 0; changed < Math.max(1, count * share); changed++) write(randomInt(count))
   }
+
   return {bytes, change, count, nameOf, root}
 }
 
@@ -73,6 +75,7 @@ function poly1305(message, key, mask) {
   for (let start = 0; start < message.length; start += 16) {
     hash = ((hash + littleEndian([...message.subarray(start, start + 16), 1])) * factor) % (2n ** 130n - 5n)
   }
+
   const tag = BigInt.asUintN(128, hash + littleEndian(mask))
   return Buffer.from(tag.toString(16).padStart(32, '0'), 'hex').reverse()
 }

@@ -55,6 +55,7 @@ async function trafficOfNights(lab, form, tree, {changedShare, nights}) {
   let sshBytes = 0
   for (let night = 1; night <= nights; night++) {
     if (changedShare > 0) tree.change(changedShare)
+
     const uploadedBefore = traffic.uploaded
     sshBytes += (await lab.night(night)).sshBytes
     // A failed copy is only a warning, and would look like a cheap night.

@@ -59,6 +59,7 @@ export class Lab {
 
   constructor() {
     for (const name of ['bin', 'config', 'backups', 'tmp']) fs.mkdirSync(this.path(name))
+
     fs.writeFileSync(this.path('preload.cjs'), PRELOAD)
     fs.writeFileSync(this.path('bin/ssh'), SSH, {mode: 0o755})
     const restic = `#!/bin/sh\necho 1 >>'${this.path('restic.log')}'\nexec '${resticPath()}' "$@"\n`
@@ -93,11 +94,13 @@ export class Lab {
   /** Runs a program, and returns its output and costs. The CPU time includes all child processes. */
   async run(words, {mayFail = false} = {}) {
     for (const log of ['restic.log', 'ssh.log']) fs.writeFileSync(this.path(log), '')
+
     const script = '"$@"; code=$?; times >times; exit $code'
     const child = spawn('sh', ['-c', script, 'sh', ...words], {cwd: this.folder, env: this.env})
     child.stdin.end()
     const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     if (code !== 0 && !mayFail) throw new Error(`${words.join(' ')} exited with ${code}: ${stdout}${stderr}`)
+
     const times = [...this.#read('times').matchAll(/(\d+)m([\d.]+)s/g)]
     const total = (log) => sum(this.#read(log).split('\n').map(Number))
     return {

@@ -19,8 +19,10 @@ function medianPause(docker, megabytes) {
   const name = `app${megabytes}`
   const at = (file) => docker.at(`${name}/${file}`)
   for (const folder of ['data', 'config', 'backups']) fs.mkdirSync(at(folder), {recursive: true, mode: 0o700})
+
   const contents = Buffer.alloc(FILE_MB * 1e6, 'x')
   for (let index = 0; index < megabytes / FILE_MB; index++) fs.writeFileSync(at(`data/file${index}`), contents)
+
   const config = {backup: {root: at('backups'), backend: 'restic'}, services: [{name, type: 'docker', container: name}]}
   fs.writeFileSync(at('config/homelab-autopilot.yaml'), JSON.stringify(config), {mode: 0o600})
   docker.run(

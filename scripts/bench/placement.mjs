@@ -73,6 +73,7 @@ export async function benchPlacement() {
     const {system, user} = process.cpuUsage(before)
     const seconds = (user + system) / 1e6
     if (seconds > TARGET) missed++
+
     console.log(
       `${(full * 100).toFixed(1).padStart(6)} % full  ${plan.moves.length} moves, ${plan.blocked.length} blocked  ${seconds.toFixed(2)} s  ${(seconds / bare).toFixed(1)} x node -e 0  ${plan.steps} steps`,
     )

@@ -68,6 +68,7 @@ export async function restServer() {
     const [name] = request.url.split('?')
     const body = await buffer(request).catch(() => undefined)
     if (body === undefined) return
+
     traffic.uploaded += body.length
     if (request.method === 'DELETE') files.delete(name)
     if (request.method === 'POST' && !name.endsWith('/')) files.set(name, body)
@@ -80,9 +81,11 @@ export async function restServer() {
     }
 
     if (!files.has(name)) return response.writeHead(404).end()
+
     const [range, first = 0, last] = /bytes=(\d+)-(\d*)/.exec(request.headers.range ?? '') ?? []
     const data = files.get(name).subarray(Number(first), last ? Number(last) + 1 : undefined)
     if (request.method === 'GET') traffic.downloaded += data.length
+
     response.writeHead(range === undefined ? 200 : 206, {'Content-Length': data.length}).end(data)
   })
   return {files, server, traffic, url}

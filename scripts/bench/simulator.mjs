@@ -195,6 +195,7 @@ export async function benchSimulator(seconds = 4) {
     for (const {asked, bytes, perCore} of many.rows) {
       say(`GET ${asked} (${bytes} bytes)`, `${(1000 / perCore).toFixed(1)} ms`)
     }
+
     say(
       'its memory at most',
       `${Math.round(many.memory / 1e6)} MB`,

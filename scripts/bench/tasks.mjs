@@ -30,6 +30,7 @@ export async function benchTasks({environment, homelab, root, scratch}) {
     const [, upid] = /\/tasks\/(.+)\/status$/.exec(decodeURIComponent(path)) ?? []
     if (upid === undefined) return
     if (!answeredMs.has(upid)) void simulator.world.tasks.ended(upid).then(() => endedMs.set(upid, performance.now()))
+
     answeredMs.set(upid, performance.now())
   }
 
@@ -39,6 +40,7 @@ export async function benchTasks({environment, homelab, root, scratch}) {
     const args = [homelab, 'proxmox', 'vm', 'shutdown', '--all', '--yes', '--parallel', String(TASKS)]
     await promisify(execFile)(process.execPath, args, {cwd: scratch, env})
     if (endedMs.size !== TASKS) throw new Error(`expected ${TASKS} tasks, but ${endedMs.size} ended`)
+
     const waits = [...endedMs].map(([upid, ms]) => (answeredMs.get(upid) - ms) / 1000)
     return [
       ['tasks', TASKS],

@@ -31,6 +31,7 @@ export async function benchTransfer(gibibytes) {
     const {volume} = json('backup', 'run', 'pihole', '--storage', 'local')
     const [remote, local] = ['backup', 'laptop'].map((folder) => path.join(node.home, folder, path.basename(volume)))
     for (const file of [remote, local]) fs.mkdirSync(path.dirname(file))
+
     execFileSync('sh', ['-c', `head -c ${Math.ceil(gibibytes * 2 ** 30)} /dev/urandom >"$0"`, remote])
 
     async function compare(target, scpPaths, words) {

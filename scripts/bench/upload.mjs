@@ -69,6 +69,7 @@ export async function benchUpload(rounds = 3) {
     for (let round = 0; round < rounds; round++) {
       for (const [i, benchCase] of cases.entries()) runs[i].push(await measured(benchCase, env))
     }
+
     return report(`Upload of ${BYTES / 2 ** 30} GiB`, cases, runs, TARGETS)
   } finally {
     json(['simulator', 'stop', '--name', 'bench-upload', '--purge'])
@@ -123,6 +124,7 @@ export function report(title, cases, runs, targets) {
     const ratio = seconds / base
     const isOver = i > 0 && (ratio > targets.ratio || megabytes > targets.megabytes)
     if (isOver) missed++
+
     const verdict = i === 0 ? '' : `${isOver ? 'over' : 'within'} ${targets.ratio} and ${targets.megabytes} MB`
     const memory = megabytes > 0 ? `${megabytes.toFixed(0)} MB` : 'memory unknown'
     console.log(`${name.padEnd(22)} ${seconds.toFixed(1)} s  x ${ratio.toFixed(2)}  ${memory}  ${verdict}`.trimEnd())

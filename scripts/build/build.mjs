@@ -77,6 +77,7 @@ function vocabulary(described) {
     if (!flags.has(key)) flags.set(key, {entry, index: flags.size})
     return flags.get(key).index
   }
+
   const commands = {}
   for (const command of described) {
     const entry = {
@@ -87,6 +88,7 @@ function vocabulary(described) {
     }
     commands[command.id.replaceAll(':', ' ')] = entry
   }
+
   return {commands, flags: [...flags.values()].map(({entry}) => entry)}
 }
 
@@ -98,12 +100,14 @@ function declarations(stage, outdir) {
   const args = [tsc, '-p', 'tsconfig.build.json', '--outDir', all]
   const {status} = spawnSync(process.execPath, args, {cwd: root, stdio: 'inherit'})
   if (status !== 0) throw new Error('The declarations of homelab/simulator could not be written.')
+
   const needed = new Set([entry])
   for (const file of needed) {
     const text = fs.readFileSync(path.join(all, file), 'utf8')
     for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js['"]/g)) {
       needed.add(path.posix.join(path.posix.dirname(file), `${name}.d.ts`))
     }
+
     fs.mkdirSync(path.join(outdir, path.dirname(file)), {recursive: true})
     fs.copyFileSync(path.join(all, file), path.join(outdir, file))
   }
@@ -112,6 +116,7 @@ function declarations(stage, outdir) {
 /** Swaps in the new folder with two renames. */
 function replace(target, fresh, trash) {
   if (fs.existsSync(target)) fs.renameSync(target, trash)
+
   fs.renameSync(fresh, target)
 }
 
@@ -128,6 +133,7 @@ try {
   fs.writeFileSync(path.join(outdir, NOTICES_FILE), noticesOf(metafile, root))
   fs.writeFileSync(path.join(outdir, 'sbom.cdx.json'), JSON.stringify(sbomOf(metafile, root), undefined, 2))
   if (needsTypes) declarations(stage, outdir)
+
   await describeCommands(stage)
   writeStamp(root, stage, inputs, metafile)
   replace(path.join(root, 'dist'), outdir, path.join(stage, 'old'))

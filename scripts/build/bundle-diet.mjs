@@ -121,10 +121,13 @@ export function bundleDiet() {
     setup(build) {
       build.onResolve({filter: /^[^./]/}, (args) => {
         if (args.namespace === 'lazy') return
+
         const asked = rules.find((rule) => within(rule.importer, args.importer))
         if (asked) importers.add(asked.importer)
+
         const rule = rules.find((rule) => rule.module === args.path && within(rule.importer, args.importer))
         if (!rule) return
+
         matched.add(rule)
         if (rule.instead !== 'lazy') return {path: rule.instead}
         return {namespace: 'lazy', path: args.path, pluginData: {resolveDir: args.resolveDir}}

@@ -120,6 +120,7 @@ export async function bundle(outdir) {
   if (unmatched.length > 0) {
     throw new Error(`Rules of scripts/build/bundle-diet.mjs match nothing any more: ${unmatched.join(', ')}.`)
   }
+
   assertBundle(metafile)
   return metafile
 }
@@ -129,6 +130,7 @@ function assertBundle(metafile) {
   if (Object.keys(metafile.inputs).some((file) => file.includes('node_modules/undici/'))) {
     throw new Error('undici is in the bundle.')
   }
+
   const allowed = new Set([...builtinModules, ...optional, ...native])
   for (const [file, output] of Object.entries(metafile.outputs)) {
     for (const {external, path: target} of output.imports) {

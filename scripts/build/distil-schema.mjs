@@ -96,6 +96,7 @@ function parameters(node, verb, path) {
       ),
     }
   }
+
   return node.additionalProperties === 0 && !UNCHECKED.has(`${verb} ${path}`) ? {...node, properties: {}} : node
 }
 
@@ -162,6 +163,7 @@ const isObject = (value) => typeof value === 'object' && value !== null && !Arra
 /** Objects merge, and all other values replace. */
 function merged(base, changes) {
   if (!isObject(base) || !isObject(changes)) return changes
+
   const changed = Object.entries(changes).map(([key, value]) => [key, merged(base[key], value)])
   return {...base, ...Object.fromEntries(changed)}
 }
@@ -169,6 +171,7 @@ function merged(base, changes) {
 function description(version) {
   const full = join(input, `schema-${version}.json.gz`)
   if (existsSync(full)) return JSON.parse(gunzipSync(readFileSync(full)).toString('utf8'))
+
   const changes = JSON.parse(readFileSync(join(input, `schema-${version}-changes.json`), 'utf8'))
   return merged(description(VERSIONS[VERSIONS.indexOf(version) - 1]), changes)
 }

@@ -12,6 +12,7 @@ export const namedExports = {
   setup(build) {
     build.onResolve({filter: /^[^./]/}, async (args) => {
       if (args.kind !== 'dynamic-import' || args.pluginData === 'looking') return
+
       const {importer, path, resolveDir} = args
       const found = await build.resolve(path, {importer, kind: 'dynamic-import', pluginData: 'looking', resolveDir})
       if (found.external || found.errors.length > 0 || found.namespace !== 'file' || isEsModule(found.path)) return

@@ -18,6 +18,7 @@ export function noticesOf(metafile, root) {
   const packages = bundledPackages(metafile, root).map(({folder, license, name, version}) => {
     const file = fs.readdirSync(folder).find((entry) => /^(licen[cs]e|copying)/i.test(entry))
     if (name === 'xz-decompress') return `${name} ${version} (${license})\n\n${licenseText(name)}`
+
     // The full text of this one is LICENSE itself.
     const text =
       file && !String(license).startsWith('GPL') ? fs.readFileSync(path.join(folder, file), 'utf8').trim() : ''

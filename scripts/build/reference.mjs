@@ -136,9 +136,11 @@ function manPage({commands, name, sections, summary}, pages, version) {
   const body = ({code, rows, text}) => {
     if (code) return `.EX\n${roff(code)}\n.EE`
     if (rows) return rows.map(([term, meaning]) => `.TP\n\\fB${roff(term)}\\fR\n${roff(meaning)}`).join('\n')
+
     const paragraphs = roff(text).split(/\n\n+/)
     return paragraphs.map((paragraph) => paragraph.replaceAll('\n', '\n.br\n')).join('\n.PP\n')
   }
+
   const below = pages.filter((page) => page.name.startsWith(`${name} `))
   const topics = {header: 'TOPICS', rows: below.map((page) => [`${hyphenated(page.name)}(1)`, page.summary])}
   const title = roff(hyphenated(name))
@@ -166,6 +168,7 @@ function htmlPage(pages, version) {
     const list = rows?.map(([term, meaning]) => `<dt>${escape(term)}<dd>${escape(meaning)}`).join('\n')
     return `<h3>${header}</h3>\n${rows ? `<dl>${list}</dl>` : code ? `<pre>${escape(code)}</pre>` : `<p>${escape(text)}</p>`}`
   }
+
   const command = ({name, sections, summary}) => `<details id="${hyphenated(name)}">
 <summary><b>${escape(name)}</b> ${escape(summary)}</summary>
 ${sections.map(body).join('\n')}

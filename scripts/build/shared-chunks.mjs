@@ -36,6 +36,7 @@ export function sharedChunks(metafile, root) {
       build.onLoad({filter: /[\\/]src[\\/].*\.ts$/}, (args) => {
         const prefix = prefixes.get(path.relative(root, args.path).split(path.sep).join('/'))
         if (!prefix) return
+
         const imports = prefix.map((file) => `import ${JSON.stringify(path.join(root, file))};`).join('')
         return {contents: `${imports}\n${fs.readFileSync(args.path, 'utf8')}`, loader: 'ts'}
       })

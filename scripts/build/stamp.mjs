@@ -25,6 +25,7 @@ function hashOf(root, names) {
     if (stats?.isFile()) hash.update(`${name}\0${stats.size}\0`).update(fs.readFileSync(file))
     if (stats?.isDirectory()) for (const entry of fs.readdirSync(file).sort()) add(`${name}/${entry}`)
   }
+
   for (const name of names) add(name)
   return hash.digest('hex')
 }

@@ -68,6 +68,7 @@ async function alert(simulator, mails) {
   await homelab('autopilot backup run pihole', [EXIT_REFUSED])
   const mail = mails.find((candidate) => candidate.includes('backup failed'))
   if (mail === undefined) throw new Error('no mail arrived')
+
   const [subject] = /^Subject: .*/m.exec(mail)
   const [, firstLine] = /\r\n\r\n(.*)/.exec(mail)
   show('An email arrives. It begins:', `${subject}\n${firstLine}`)
@@ -81,6 +82,7 @@ async function dashboard(laptop) {
     const [line] = await Promise.race([once(child.stdout, 'data'), ended])
     const address = /http\S+/.exec(String(line))?.[0]
     if (address === undefined) throw new Error('the dashboard did not start')
+
     print(`dashboard: ${address}`)
     const token = fs.readFileSync(join(laptop, 'state/autopilot/dashboard-token'), 'utf8').trim()
     const page = await fetch(address, {headers: {Authorization: `Bearer ${token}`}})

@@ -31,6 +31,7 @@ export async function runDemo(steps, fixture) {
     execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: inRepository(''), stdio: 'inherit'})
     print('# This demo runs on a simulated Proxmox VE cluster and leaves nothing behind.')
     if (fixture) await capture(`simulator start --name demo --fixture ${fixture} --speed 40 --quiet`)
+
     await steps()
   } catch (error) {
     process.stderr.write(`${error.message}\n`)

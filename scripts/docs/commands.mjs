@@ -66,7 +66,9 @@ function sectionBody({code: listing, rows, text}) {
       ),
     ]
   }
+
   if (listing !== undefined) return [codeBlock('text', listing)]
+
   // Each line of a description is a paragraph. Indented lines are preformatted.
   const blocks = text.match(/(?:^ +\S.*\n?)+|^\S.*/gm) ?? []
   return blocks.map((block) => (block.startsWith(' ') ? codeBlock('text', block.trimEnd()) : prose(block)))
@@ -85,6 +87,7 @@ function commandBlocks({name, sections, summary}) {
 
 function commandList(commands) {
   if (commands.length === 0) return []
+
   const rows = commands.map(({name, summary}) => [`[${code(name)}](${anchor(name)})`, prose(summary)])
   return [table(['Command', 'Description'], rows)]
 }
@@ -93,6 +96,7 @@ const fileOf = ({name}) => `${name.split(' ').slice(1).join('-')}.md`
 
 function topicList(topics) {
   if (topics.length === 0) return []
+
   const rows = topics.map((topic) => [`[${code(topic.name)}](${fileOf(topic)})`, prose(topic.summary)])
   return [table(['Topic', 'Description'], rows)]
 }

@@ -33,9 +33,11 @@ export async function generatedDocs() {
   for (const [name, blocks] of Object.entries(pages)) {
     files[`reference/${name}`] = `${[NOTICE, ...blocks].join('\n\n')}\n`
   }
+
   for (const [name, schema] of Object.entries(schemas)) {
     files[`${name}.schema.json`] = `${JSON.stringify(schema, null, 2)}\n`
   }
+
   return files
 }
 

@@ -20,6 +20,7 @@ function typeName(node, plural = '') {
   }
 
   if (node.type === 'array') return `list of ${typeName(node.items, 's')}`
+
   const [type] = [node.type].flat()
   return (type === 'object' ? 'map' : type) + plural
 }
@@ -29,6 +30,7 @@ function nestedMap(node, path) {
   if (Object.keys(node.properties ?? {}).length > 0) return {path, variants: [node]}
   if (node.type === 'array') return nestedMap(node.items, `${path}[]`)
   if (typeof node.additionalProperties === 'object') return nestedMap(node.additionalProperties, `${path}.<name>`)
+
   const found = (alternatives(node) ?? []).flatMap((option) => nestedMap(option, path) ?? [])
   return found.length === 0 ? undefined : {path: found[0].path, variants: found.flatMap(({variants}) => variants)}
 }
@@ -47,6 +49,7 @@ export function keyTable({properties, required = []}, linkOf = () => undefined) 
     if (node.description === undefined) {
       throw new Error(`The key "${key}" has no description. Wrap its schema in described().`)
     }
+
     const link = linkOf(key, node)
     return [
       link === undefined ? code(key) : `[${code(key)}](${link})`,
@@ -76,6 +79,7 @@ export function keySections(schema, title, customSections = {}) {
     const linkOf = (key, node) => {
       const nested = nestedMap(node, path === '' ? key : `${path}.${key}`)
       if (nested === undefined) return undefined
+
       const identity = JSON.stringify(nested.variants.map(({properties}) => properties))
       if (!anchors.has(identity)) {
         anchors.set(identity, anchor(nested.path))

@@ -22,7 +22,9 @@ function allowLooseValues({jsonSchema: node, zodSchema}) {
   if (types.includes('string') && node.enum === undefined && node.const === undefined) {
     node.type = [...new Set([...types, 'number'])]
   }
+
   if (zodSchema._zod.def.checks?.[0] === NUMERIC.schema._zod.def.checks[0]) node.type = ['number', 'string']
+
   delete node.propertyNames
 }
 

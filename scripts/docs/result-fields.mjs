@@ -26,8 +26,10 @@ export function generatedResultFields() {
     const module = checker.getSymbolAtLocation(program.getSourceFile(path.join(COMMANDS, name)))
     const commandClass = checker.getTypeOfSymbol(checker.tryGetMemberInModuleExports('default', module))
     if (commandClass.getProperty('resultFields') !== undefined) return []
+
     const fields = fieldsOf(checker, resultTypeOf(checker, commandClass))
     if (fields.length === 0) throw new Error(`${name}: give run() a precise return type, or declare resultType`)
+
     const id = name.replace(/\.ts$/, '').replaceAll('/', ':')
     return `  "${id}": ${JSON.stringify(fields)}`
   })
@@ -39,6 +41,7 @@ function resultTypeOf(checker, commandClass) {
   const command = commandClass.getConstructSignatures()[0].getReturnType()
   const declared = command.getProperty('resultType')
   if (declared !== undefined) return checker.getTypeOfSymbol(declared)
+
   const [run] = checker.getTypeOfSymbol(command.getProperty('run')).getCallSignatures()
   return checker.getAwaitedType(run.getReturnType())
 }
@@ -49,11 +52,13 @@ function fieldsOf(checker, type) {
   if (type.isUnion()) return [...new Set(type.types.flatMap((member) => fieldsOf(checker, member)))].sort()
   // `--dry-run` and `--print-native` print a plan instead of the result.
   if (type.getProperty('dryRun') !== undefined || type.symbol?.name === 'NativeScript') return []
+
   const fields = type.getProperties().filter((property) => !isPlaceholder(property))
   const names = fields.map(({name}) => name)
   if (fields.some((field) => ADVICE_FIELDS.has(field.name) && holdsAdvice(checker, checker.getTypeOfSymbol(field)))) {
     names.push('suggestions')
   }
+
   return names.sort()
 }
 

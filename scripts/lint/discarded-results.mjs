@@ -15,6 +15,7 @@ const checker = program.getTypeChecker()
 /** `seen` ends the search in recursive types, such as that of JSON values. */
 function holds(name, type, seen = new Set()) {
   if (seen.has(type)) return false
+
   seen.add(type)
   const value = checker.getAwaitedType(type) ?? type
   return value.getSymbol()?.name === name || partsOf(value).some((part) => holds(name, part, seen))
@@ -28,6 +29,7 @@ function partsOf(type) {
 function isAssignment(node) {
   if (ts.isParenthesizedExpression(node)) return isAssignment(node.expression)
   if (!ts.isBinaryExpression(node)) return false
+
   const {kind} = node.operatorToken
   return kind >= ts.SyntaxKind.FirstAssignment && kind <= ts.SyntaxKind.LastAssignment
 }
@@ -37,6 +39,7 @@ function stringifiedBy(node) {
   if (ts.isTemplateSpan(node) && !ts.isTaggedTemplateExpression(node.parent.parent)) return [node.expression]
   if (ts.isPropertyAccessExpression(node) && node.name.text === 'join') return [node.expression]
   if (ts.isJsxExpression(node) && !ts.isJsxAttribute(node.parent) && node.expression) return [node.expression]
+
   const isSum = ts.isBinaryExpression(node) && ['+', '+='].includes(node.operatorToken.getText())
   return isSum ? [node.left, node.right] : []
 }
@@ -53,9 +56,11 @@ function check(node) {
   if (dropsValue && holds('Err', checker.getTypeAtLocation(node.expression))) {
     report(node, 'handle this Result, or pass it to ignoreFailure with the reason')
   }
+
   if (stringifiedBy(node).some((part) => holds('Advice', checker.getTypeAtLocation(part)))) {
     report(node, 'this turns advice into a string: use prose or joinProse, or String() if that is intended')
   }
+
   ts.forEachChild(node, check)
 }
 

@@ -5,6 +5,7 @@ const path = require('node:path')
 exports.interfaceVersion = 2
 exports.resolve = (name, importer) => {
   if (!name.startsWith('.')) return {found: false}
+
   const file = path.resolve(path.dirname(importer), name).replace(/\.js$/, '.ts')
   return {found: true, path: fs.existsSync(`${file}x`) ? `${file}x` : file}
 }

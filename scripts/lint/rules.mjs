@@ -19,6 +19,7 @@ function onEachImport(callback) {
   const visit = (node) => {
     if (node.source?.type === 'Literal') callback(node.source, node.source.value)
   }
+
   return {
     ExportAllDeclaration: visit,
     ExportNamedDeclaration: visit,
@@ -36,6 +37,7 @@ const noCycles = {
     return onEachImport((node, name) => {
       const target = name.startsWith('.') && sourceOf(home, name)
       if (!target) return
+
       const circle = pathBetween(target, home)
       if (circle) {
         context.report({
@@ -66,6 +68,7 @@ export function importsOf(file) {
     )
     graph.set(file, imports)
   }
+
   return imports
 }
 
@@ -96,6 +99,7 @@ const fileNames = {
   create(context) {
     const file = inSource(context, context.filename)
     if (file === undefined) return {}
+
     /** The allowed folders of each layer; undefined if any folder is allowed. */
     const [layers] = context.options
     return {
@@ -109,6 +113,7 @@ const fileNames = {
         } else if (segments.length > 2 && layers[layer] && !layers[layer].includes(folder)) {
           report('topic', {folder, layer})
         }
+
         if (segments.at(-1) === 'index' && file !== 'simulator/index.ts' && layer !== 'commands') report('barrel')
       },
     }
@@ -155,11 +160,13 @@ const noCommandInText = {
     const check = (node, isCommand) => {
       if (isCommand && !context.sourceCode.getAncestors(node).some(isHelp)) context.report({messageId: 'text', node})
     }
+
     return {
       'Literal[value=type(string)], JSXText': (node) => check(node, COMMAND_LINE.test(node.value)),
       TemplateElement(node) {
         const {tag} = node.parent.parent
         if (tag?.name === 'homelab' || tag?.callee?.name === 'runOn') return
+
         const {raw} = node.value
         check(node, COMMAND_LINE.test(raw) || (!node.tail && /(?:^|: )homelab $/.test(raw)))
       },

@@ -52,12 +52,14 @@ export async function runtimeFor(platform) {
   const entry = platform === WINDOWS ? 'package/bin/bun.exe' : 'package/bin/bun'
   const program = path.join(folder, entry)
   if (fs.existsSync(program)) return program
+
   fs.mkdirSync(path.dirname(program), {recursive: true})
   // On Windows, npm is a batch file, which only a shell can start.
   execSync(`npm pack --loglevel=error @oven/${name}@${BUN}`, {cwd: folder})
   const archive = path.join(folder, `oven-${name}-${BUN}.tgz`)
   const found = createHash('sha512').update(fs.readFileSync(archive)).digest('base64')
   if (found !== sha512) throw new Error(`${archive} has another checksum: ${found}`)
+
   // Renamed at the end, so that an interrupted download is not taken for a complete one.
   await extract(archive, entry, `${program}.part`)
   fs.rmSync(archive)

@@ -7,6 +7,7 @@ import fs from 'node:fs'
 export function installScript(repositoryUrl, version) {
   const template = fs.readFileSync(new URL('install.sh', import.meta.url), 'utf8')
   if (!repositoryUrl) return template
+
   const url = `${repositoryUrl}/releases/download/v${version}`
   if (!/^https?:\/\/[\w.:/+-]+$/.test(url)) throw new Error(`${url} is not the URL of a release.`)
   return template.replace('@RELEASE_URL@', url)

@@ -33,6 +33,7 @@ try {
   for (const name of new Set(pjson.files.map((pattern) => pattern.split('/')[0]))) {
     fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true, filter: () => true})
   }
+
   fs.writeFileSync(path.join(stage, 'package.json'), `${JSON.stringify(pjson, null, 2)}\n`)
   // On Windows, npm is a batch file, which only a shell can start. A variable needs no quoting for that shell.
   const env = {...process.env, npm_config_pack_destination: destination}

@@ -55,15 +55,18 @@ function debianPackage(architecture) {
     fs.writeFileSync(path.join(stage, file), contents)
     fs.chmodSync(path.join(stage, file), mode)
   }
+
   try {
     fs.chmodSync(stage, 0o755)
     write('usr/bin/homelab', fs.readFileSync(binaryFile(`linux-${architecture}`)), 0o755)
     for (const [shell, file] of Object.entries(COMPLETIONS)) {
       write(file, run(process.execPath, 'bin/run.js', 'completion', shell))
     }
+
     for (const page of fs.readdirSync(path.join(root, 'dist/man'))) {
       write(`usr/share/man/man1/${page}.gz`, gzipSync(fs.readFileSync(path.join(root, 'dist/man', page))))
     }
+
     write('usr/share/doc/homelab/copyright', copyright())
     write('usr/share/doc/homelab/sbom.cdx.json', fs.readFileSync(sbomFile(`linux-${architecture}`)))
     write('usr/share/doc/homelab/changelog.gz', gzipSync(fs.readFileSync(path.join(root, 'CHANGELOG.md'))))

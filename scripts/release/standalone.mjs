@@ -32,6 +32,7 @@ function prepare(stage, inside) {
   for (const file of all) {
     const [from, to] = [path.join(root, 'dist', file), path.join(stage, 'dist', file)]
     if (fs.statSync(from).isDirectory()) continue
+
     fs.mkdirSync(path.dirname(to), {recursive: true})
     if (!(file.startsWith('chunks/') && file.endsWith('.cjs'))) assets.push(file)
     if (!file.endsWith('.cjs')) {
@@ -56,6 +57,7 @@ function prepare(stage, inside) {
   }
 
   if (loaders === 0) throw new Error('oclif loads commands in another way now.')
+
   const entries = code.filter((file) => !file.startsWith('chunks/'))
   fs.writeFileSync(path.join(stage, 'start.cjs'), startOf(entries, inside))
   // Imports embed dist, because Bun's option --asset cannot read a folder under Wine.
@@ -130,7 +132,9 @@ async function build(platform, name) {
 const platforms = process.argv.slice(2)
 const unknown = [HOST, ...platforms].find((platform) => !(platform in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
+
 execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: root, stdio: 'inherit'})
 fs.mkdirSync(path.join(root, 'release'), {recursive: true})
 if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab')
+
 for (const platform of platforms) await build(platform, binaryName(platform))

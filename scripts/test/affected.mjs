@@ -38,6 +38,7 @@ function readImporters() {
     for (const file of names.map((name) => path.join(ROOT, folder, name))) {
       for (const target of importsOf(file).map(relative)) {
         if (!importers.has(target)) importers.set(target, [])
+
         importers.get(target).push(relative(file))
       }
     }

@@ -22,6 +22,7 @@ const failed = []
 function git(...args) {
   const {error, status, stderr, stdout} = spawnSync('git', args, {cwd: ROOT, encoding: 'utf8'})
   if (status === 0) return stdout.split('\0').filter(Boolean)
+
   console.error(`Cannot compare with ${base}: ${error?.message ?? stderr.trim()}`)
   console.error('To name another branch: npm run check -- origin/main')
   process.exit(2)
@@ -52,15 +53,17 @@ function lint(step, [script, ...options], files, everything = []) {
 const {dependents, tests} = affectedBy(changed)
 const transcripts = affectedTranscripts(changed)
 const sources = changed.filter((file) => /^src\/.*\.tsx?$/.test(file))
+const code = changed.filter((file) => /^(?:src|test|scripts)\/.*\.[cm]?[jt]sx?$/.test(file))
 const scripts = dependents.filter((file) => /\.[cm]?[jt]sx?$/.test(file))
 const mayBeIgnored = '--no-error-on-unmatched-pattern'
 const oxlint = ['node_modules/oxlint/bin/oxlint', '--type-aware', '--type-check', '--deny-warnings', mayBeIgnored]
+const eslint = ['node_modules/eslint/bin/eslint.js', '--max-warnings=0', '--no-warn-ignored']
 const mocha = 'node_modules/mocha/bin/mocha.js'
 
 lint('format', ['node_modules/oxfmt/bin/oxfmt', '--check', mayBeIgnored], changed)
 lint('types', oxlint, scripts)
 // ESLint's cache is not used, because it would miss an import cycle that another file opens or closes.
-lint('project rules', ['node_modules/eslint/bin/eslint.js', '--max-warnings=0'], sources, ['src'])
+lint('project rules', eslint, code, ['src', 'test', 'scripts'])
 lint('discarded results', ['scripts/lint/discarded-results.mjs'], sources)
 
 // Unit and contract tests load the sources.

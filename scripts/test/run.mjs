@@ -52,6 +52,7 @@ const SUITES = {
   quick() {
     const all = filesOf('quick')
     if (process.platform === 'linux') return mocha(all)
+
     const portable = all.filter((file) => PORTABLE.some((pattern) => pattern.test(file)))
     const hasPassed = mocha(portable)
     console.log(
@@ -107,6 +108,7 @@ if (names.length === 0 || names.some((name) => !Object.hasOwn(SUITES, name))) {
 
 // The build is no test, so it must not count as coverage.
 if (!node(['scripts/build/build.mjs'], {env: {NODE_V8_COVERAGE: ''}})) process.exit(1)
+
 const failed = names.filter((name) => !SUITES[name]())
 if (failed.length > 0) {
   console.error(`ERROR: these suites failed: ${failed.join(', ')}`)

@@ -19,6 +19,7 @@ export const WIRING: Wiring = {
   isDeployed,
   async missingGrants(autopilot) {
     if (!(await isDeployed(autopilot))) return undefined
+
     const {missingGrants} = await import('./setup/deploy/try-access.js')
     return missingGrants(autopilot)
   },

@@ -69,6 +69,7 @@ export async function askMissing(
   const known = answersIn(typed)
   const answers = await askQuestions(questions, known, signal)
   if (answers === undefined) return undefined
+
   // Alternative questions can share a key.
   const given = [...new Set(questions.map(({key}) => key))].flatMap((key) =>
     known[key] === undefined ? (answers[key] ?? []).map((value) => ({key, value})) : [],

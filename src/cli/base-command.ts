@@ -238,6 +238,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     // A task can fail after the change was made.
     const warned = tasks.find(({outcome}) => outcome !== 'ok')
     if (flags['warnings-as-errors'] !== true || warned === undefined) return
+
     this.fail('warnings-as-errors', `finished with warnings: ${(warned.warnings ?? [warned.exitStatus]).join('; ')}`, {
       hint: prose`To see the log: ${homelab`proxmox task log ${warned.upid}`}`,
       upid: warned.upid,
@@ -345,6 +346,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     // The error was thrown by `this.exit()`.
     if (error instanceof Errors.ExitError) throw error
     if (this.interruption.stopped === 'stdout-closed') return
+
     const failed = await this.withGrant(await this.#failureFor(error))
     await this.#printer.printFailure(failed, error)
     this.runtime.setExitCode(exitCodeOf(failed))
@@ -390,6 +392,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   ): Promise<readonly string[]> {
     // A single absent target ends the command, with the result of `#runRepeatably`.
     if (this.#parser.flags?.['if-exists'] !== true || names.length === 1) return names
+
     const remaining: string[] = []
     for (const name of names) {
       const found = await find(name)
@@ -411,8 +414,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     // `run` parses the command line too, so this is avoided where the flag is surely absent.
     const mayHaveFlag = this.argv.some((word) => /^(-[a-z]*A|--all-contexts)/.test(word))
     if (!mayHaveFlag || this.ctor.flags?.['all-contexts'] === undefined) return undefined
+
     const {flags, raw} = await this.parse()
     if (flags['all-contexts'] !== true) return undefined
+
     const {runInAllContexts} = await import('./all-contexts/run.js')
     const SameCommand = this.constructor as new (argv: string[], config: Interfaces.Config) => BaseCommand
     const {exitCode, value, view} = await runInAllContexts(this, {
@@ -439,6 +444,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const work = this.#runRepeatably()
     const first = await this.interruption.orStopped(work)
     if (first !== 'grace-over') return first
+
     work.catch(() => {})
     this.onClose(() => {
       const {stopped} = this.interruption

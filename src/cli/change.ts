@@ -210,7 +210,9 @@ class Change<T, P extends object, D extends TaskResult> {
   private async ask(planned: readonly PlannedTarget<T, P, D>[]): Promise<void> {
     const {answer, question = ''} = this.text
     if (typeof question === 'function') return question(planned)
+
     for (const {text} of planned) this.command.note(text)
+
     await confirm(this.command, question, this.flags, answer)
   }
 
@@ -223,6 +225,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const previews: TargetResult<Preview<P>>[] = []
     for (const [index, {targets, title}] of stages.entries()) {
       if (isStaged && title !== undefined) lines.push(`${title}:`)
+
       for (const {plan, target, text: shown} of this.plannedAmong(targets)) {
         const turn = isStaged && {stage: index + 1}
         const preview = plan.map((value) => ({
@@ -238,6 +241,7 @@ class Change<T, P extends object, D extends TaskResult> {
 
     const view = {text: joinProse(lines, '\n'), ...defined({nameKey: text.nameKey})}
     if (change.several) return showResults(command, previews, change.targets.length, view, {row: text.row})
+
     const [only] = successfulValues(previews)
     // Only an interruption leaves a single target without a plan.
     return command.present(only ?? ({} as Preview<P>), view)
@@ -273,6 +277,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const {command, flags, text} = this
     const changes = this.#planned.get(target)?.plan.map((plan) => plan.changes)
     if (changes?.unwrapOr(false) === true && text.progress !== undefined) command.progress.start(text.progress)
+
     const done = await command.unwrap(this.planAndApply(target))
     command.progress.stop()
 
@@ -287,6 +292,7 @@ class Change<T, P extends object, D extends TaskResult> {
   /** The text for stdout. With `--no-wait` it has only task IDs, for `task wait $(…)`, and other lines go to stderr. */
   private output(lines: readonly Prose[], done: readonly D[]): Prose {
     if (this.flags.wait !== false) return joinProse(lines, '\n')
+
     const upids = compact(done.map(({upid}) => upid))
     for (const line of lines) if (!upids.includes(String(line))) this.command.remark(line)
     return upids.join('\n')
@@ -362,6 +368,7 @@ class Change<T, P extends object, D extends TaskResult> {
       this.suggestWaiting(`${stopped}; to wait for the running tasks`, [...upids])
     } else {
       if (stopped === undefined) this.suggestWaiting('to wait for these tasks', detached)
+
       command.checkWarnings(flags, taskReports(done), document)
     }
 
@@ -375,6 +382,7 @@ class Change<T, P extends object, D extends TaskResult> {
 
     // With `--no-wait`, the text has already gone to stderr.
     if (flags.wait === false && command.format === 'table') command.repeatOnStderr([])
+
     await this.reportProblems(done)
     return shown
   }
@@ -413,6 +421,7 @@ export async function confirm(
   answer?: string,
 ): Promise<void> {
   if (yes === true) return
+
   const {prompt} = command
   const agreed =
     answer === undefined ? prompt.confirm(question, '--yes') : prompt.confirmName(question, answer, '--yes')

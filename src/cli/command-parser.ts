@@ -111,6 +111,7 @@ export class CommandParser {
       argv,
     )
     if (ignoredYes !== undefined) removeYes(parsed)
+
     settleFlags(parsed.flags, allFlags)
     const flags = pickCommonFlags(parsed)
     if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {
@@ -121,6 +122,7 @@ export class CommandParser {
     if (!('all-contexts' in flags && flags['all-contexts'])) {
       this.command.hints = await hintsFor(this.command.runtime.platform, this.command.environment, flags.context)
     }
+
     // Commands that only read can report a syntax error afterwards, and so start jq only once.
     if (flags.jq !== undefined && this.hooks.queryKind() === undefined) {
       const {checkJq} = await import('./output/jq.js')
@@ -162,15 +164,18 @@ export class CommandParser {
     const isSilenced = argv.includes('--no-input') || (runtime.env['HOMELAB_NO_INPUT'] ?? '') !== ''
     // stdin comes last, because opening it takes 3% of a short command's time.
     if (isSilenced || !runtime.stderr.isTTY || !runtime.stdin.isTTY) return parse(input, argv)
+
     const complete = await parse(input, argv).catch((error: Error) => error)
     if (complete instanceof Error && !/^(RequiredArgs|FailedFlagValidation)Error$/.test(complete.constructor.name)) {
       throw complete
     }
+
     const typed =
       complete instanceof Error ? await parse(withoutRequired(input as object) as typeof input, argv) : complete
     this.flags ??= pickCommonFlags(typed)
     const own = await this.hooks.questions(typed)
     if (!(complete instanceof Error) && own.length === 0) return complete
+
     const {askMissing} = await import('./ask-missing.js')
     const {commandWords, config, signal} = this.command
     const {cacheDir, root} = config
@@ -178,6 +183,7 @@ export class CommandParser {
     this.command.progress.stop()
     const completed = await askMissing(line, typed, own)
     if (completed === undefined) return this.command.fail('interrupted', 'cancelled')
+
     await this.hooks.answered(completed.answers)
     const all = [...argv, ...completed.words]
     this.command.note(`$ ${String(this.command.hints.adapt(homelab`${commandWords} ${redactVariables(all)}`))}`)

@@ -78,6 +78,7 @@ const RARE_FLAGS = new Set([
 export function commonFlags(id: string, flags: readonly Command.Flag.Any[]): Command.Flag.Any[] {
   const names = COMMON_FLAGS[id]
   if (names !== undefined) return names.flatMap((name) => flags.filter((flag) => flag.name === name))
+
   const candidates = flags.filter(({helpGroup, name}) => helpGroup !== 'Global' && !RARE_FLAGS.has(name))
   const required = candidates.filter((flag) => flag.required)
   const ungrouped = candidates.filter(({helpGroup}) => helpGroup === undefined)

@@ -68,8 +68,10 @@ export async function hintsFor(
   name: string | undefined,
 ): Promise<Hints> {
   if (name === undefined) return new Hints(platform)
+
   const configuration = await loadConfiguration(environment)
   if (configuration.isErr()) return new Hints(platform, name)
+
   const resolve = (env: AppEnvironment['env'], wanted?: string) =>
     resolveContext(configuration.value, env, wanted).unwrapOr(undefined)
   // HOMELAB_CONTEXT may have been set for this one command, or for the whole shell.
@@ -77,6 +79,7 @@ export async function hintsFor(
   const withoutVariable = resolve({...environment.env, HOMELAB_CONTEXT: ''})
   if (withoutVariable !== undefined) usual.push(withoutVariable)
   if (usual.every((context) => context?.name === name)) return new Hints(platform)
+
   const endpoints = resolve(environment.env, name)?.endpoints ?? []
   const isUsualServer = usual.every((context) => context?.endpoints.some((url) => endpoints.includes(url)))
   return new Hints(platform, name, {isUsualServer})
@@ -136,12 +139,14 @@ export function pinFallback(
   environment: AppEnvironment,
 ): void {
   if (context.trust.kind !== 'pin') return
+
   const cache = openEndpointCache(context, environment)
   const known = cache.load() ?? {anchor: context.trust.fingerprint, nodes: {}, pins: {}, failed: {}}
   const nodes = {...known.nodes}
   for (const [name, node] of Object.entries(nodes)) {
     if (node.endpoint === endpoint) nodes[name] = {endpoint, fingerprint}
   }
+
   cache.save({...known, nodes, pins: {...known.pins, [endpoint]: fingerprint}})
 }
 
@@ -156,6 +161,7 @@ function cacheKey({endpoints, name, trust}: ContextSettings, username?: string):
 
 function loadTrust(trust: TrustSetting): Result<Trust, Failure> {
   if (trust.kind !== 'ca') return ok(trust)
+
   try {
     return decodeText(fs.readFileSync(trust.file), `CA file ${trust.file}`)
       .map((pem): Trust => ({kind: 'ca', pem}))
@@ -174,6 +180,7 @@ function loadTrust(trust: TrustSetting): Result<Trust, Failure> {
  */
 export function trustedCas(trust: TrustSetting): Buffer | undefined {
   if (trust.kind === 'ca') return fs.readFileSync(trust.file)
+
   const pem = trust.kind === 'system' ? systemCas() : undefined
   return pem === undefined ? undefined : Buffer.from(pem)
 }
@@ -208,6 +215,7 @@ function loadCredentials(context: ContextSettings, caller: Caller): ResultAsync<
   if (source !== undefined) {
     return resolveSecret(source, from).map((password) => ({kind: 'password', username, password}))
   }
+
   return new ResultAsync(withSavedTicket(context, username, caller))
 }
 
@@ -222,6 +230,7 @@ export async function saveTicket(
 ): Promise<void> {
   const ticket = await connection.ticket()
   if (context.login?.kind !== 'password' || ticket === undefined) return
+
   const saved = await openSavedTicket(context, context.login.username, environment)
   saved.save(ticket, runtime.now())
 }
@@ -260,6 +269,7 @@ async function withSavedTicket(
 export function askSecondFactor(prompt: Prompt): AskSecondFactor {
   return async ({attempt, kinds, username}) => {
     if (!prompt.possible) return undefined
+
     const again = attempt > 1 ? 'Wrong code. ' : ''
     const or = kinds.includes('recovery') ? ' (or a recovery key)' : ''
     const answer = await prompt.text(`${again}Second factor of ${username}: one-time code${or}`, '--otp')

@@ -62,6 +62,7 @@ export const choicesFlag = <T extends string>({
       const words = text.split(',').map((word) => word.trim())
       const wrong = words.find((word) => !choices.includes(word as T))
       if (wrong === undefined) return words as T[]
+
       throw new CommandError(
         failure('usage', `--${flag.name}: invalid value "${wrong}"`, {hint: `use ${choices.join(', ')}`}),
       )
@@ -75,6 +76,7 @@ export const countFlag = Flags.custom<number, {min?: number; max?: number}>({
     const {max = Number.MAX_SAFE_INTEGER, min = 1} = flag
     const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
     if (value >= min && value <= max) return value
+
     const range = flag.max === undefined ? `a whole number of at least ${min}` : `a whole number from ${min} to ${max}`
     throw new CommandError(failure('usage', `--${flag.name}: invalid value "${text}"`, {hint: `use ${range}`}))
   },

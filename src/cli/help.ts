@@ -33,10 +33,12 @@ export class ProgramHelp extends Help {
       ids.some((id) => this.config.findCommand(id)) || this.config.findTopic(ids.at(-1) ?? '') !== undefined
     // Reports an unknown command as usual.
     if (words.length > 0 && !isKnown) await this.config.runCommand(words.join(':'), [])
+
     // The `-h` of `vm ssh web df -h` is no request for help. The command refuses it.
     const id = argv.slice(0, 3).join(':')
     const flags = (this.config.findCommand(id)?.flags ?? {}) as Interfaces.FlagInput
     if (misplacedFlag(id, argv.slice(3), flags) !== undefined) return this.config.runCommand(id, argv.slice(3))
+
     const [topic, noun, method = '', path] = words
     if (topic === 'proxmox' && noun === 'api' && path !== undefined) {
       const {apiHelp} = await import('./task/api-help.js')
@@ -45,6 +47,7 @@ export class ProgramHelp extends Help {
     }
 
     if (argv.includes('-h') && !argv.includes('--help')) this.CommandHelpClass = ShortPage
+
     await super.showHelp(argv)
   }
 
@@ -204,6 +207,7 @@ export class CommandPage extends CommandHelp {
     const {flags} = this.command
     const fields = listResultFields({...this.command, id: this.canonicalId})
     if (fields.length === 0) return undefined
+
     const isChange = 'dry-run' in flags
     const hasSeveralTargets = isChange && ('count' in flags || 'selector' in flags)
     const notes = [
@@ -285,6 +289,7 @@ class ShortPage extends CommandPage {
 function describeCommands({commands, plugins, root}: Interfaces.Config): void {
   // Commands from the sources already have their details.
   if (![...plugins.values()].some((plugin) => plugin.hasManifest)) return
+
   const details = JSON.parse(fs.readFileSync(path.join(root, 'dist/help.json'), 'utf8')) as Record<string, object>
   // Looked up by file, because aliases share it with their command.
   for (const command of commands) Object.assign(command, details[command.relativePath?.join('/') ?? ''])

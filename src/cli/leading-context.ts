@@ -7,6 +7,7 @@ export function splitLeadingContexts(argv: readonly string[]): {contexts: string
   const isSeparate = first === '-c' || first === '--context'
   const name = isSeparate ? second : /^(?:--context=|-c=?)(.*)$/.exec(first)?.[1]
   if (!name || name.startsWith('-')) return {contexts: [], rest: argv}
+
   const {contexts, rest} = splitLeadingContexts(argv.slice(isSeparate ? 2 : 1))
   return {contexts: [name, ...contexts], rest}
 }

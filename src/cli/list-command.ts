@@ -43,6 +43,7 @@ export abstract class ListCommand<Row extends object, Flags = unknown, Args = un
     const {args, flags} = await this.parse()
     const rows = await this.unwrap(this.fetch(flags as Flags, args as Args))
     if (this.ofCluster) await this.warnIfLackingPrivileges(rows)
+
     const {columns, nameKey, nameOf, noun} = this
     const wantsTable = ['columns', 'sort', 'wide', 'no-header'].some((name) => Boolean(flags[name]))
     const text = wantsTable ? undefined : this.textOf?.(rows)

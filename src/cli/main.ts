@@ -21,7 +21,9 @@ export async function main(load: Interfaces.LoadOptions, argv: string[]): Promis
   if (net.getDefaultAutoSelectFamilyAttemptTimeout() < ADDRESS_ATTEMPT_MS) {
     net.setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS)
   }
+
   if (argv[0] === '__watchdog') return (await import('./entry/watchdog.js')).watchdogMain()
+
   // NODE_ENV=development would make oclif look for TypeScript sources.
   settings.enableAutoTranspile = false
   watchProcess(argv)
@@ -53,6 +55,7 @@ export function fullWords(argv: readonly string[]): string[] {
 function withContextFirst(argv: readonly string[]): readonly string[] {
   const position = argv.slice(0, 3).findIndex((word) => word.startsWith('-'))
   if (position < 1) return argv
+
   const {contexts, rest} = splitLeadingContexts(argv.slice(position))
   if (rest[0] === undefined || rest[0].startsWith('-')) return argv
   return [...contexts.map((name) => `--context=${name}`), ...argv.slice(0, position), ...rest]
@@ -66,6 +69,7 @@ function expandShortForms(argv: readonly string[]): string[] {
   // The word is optional, so people also type it before commands that are not below it.
   if (first === 'proxmox' && TOP_LEVEL.test(rest[0] ?? '')) return expandShortForms(rest)
   if (first === 'help' && rest[0] === 'proxmox' && TOP_LEVEL.test(rest[1] ?? '')) return ['help', ...rest.slice(1)]
+
   const words = first === undefined || first.startsWith('-') || TOP_LEVEL.test(first) ? [...argv] : ['proxmox', ...argv]
   return words[0] === 'proxmox' && words[1] === 'api' ? ['proxmox', 'api', ...withMethod(words.slice(2))] : words
 }
@@ -74,9 +78,11 @@ function expandShortForms(argv: readonly string[]): string[] {
 function withMethod(words: readonly string[]): readonly string[] {
   const [first = '', ...rest] = words
   if (/^(GET|POST|PUT|DELETE)$/.test(first)) return [first.toLowerCase(), ...rest]
+
   // Without a slash, only the API's top-level names count, so that a mistyped command is still reported as one.
   const isPath = (word: string) => /^(\/|(access|api2|cluster|nodes|pools|storage|version)(\/|$))/.test(word)
   if (!isPath(first) && !(first.startsWith('-') && rest.some(isPath))) return words
+
   for (const [index, word] of words.entries()) {
     const count = word === '-X' || word === '--method' ? 2 : 1
     const method = /^(?:-X|--method)[ =]?(get|post|put|delete)$/i.exec(words.slice(index, index + count).join(' '))?.[1]
@@ -102,6 +108,7 @@ export function watchProcess(argv: readonly string[]): void {
       if (error.code !== 'EPIPE' && !(error.code === 'EIO' && stream.isTTY)) endWithoutOutput(error)
     })
   }
+
   process.on('uncaughtException', (error: unknown) => {
     if (error instanceof Error && (error as NodeJS.ErrnoException).syscall === 'write') endWithoutOutput(error)
     else void end(error, argv)

@@ -50,14 +50,17 @@ export class Printer {
 
   async printResult(result: object): Promise<void> {
     if (this.parser.flags) this.command.progress.stop()
+
     await this.#printWarnings()
     if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime))) {
       for (const failed of this.resultErrors) await this.command.printError(failed)
     }
+
     const {stdout} = this.command.runtime
     const {value, view} = this.buildOutput(result)
     const output = await this.command.unwrap(render(value, view, this.renderOptions()))
     if (output !== '') stdout.write(output)
+
     const rows = (this.view.rows ?? result) as unknown
     if (this.command.format === 'table' && this.view.empty !== undefined && Array.isArray(rows) && rows.length === 0) {
       this.command.note(this.view.empty)
@@ -107,8 +110,10 @@ export class Printer {
   /** Prints the failure that ends the command, and with `--debug` the stack of its error. */
   async printFailure(failed: Failure, error: Error): Promise<void> {
     if (this.parser.flags) this.command.progress.stop()
+
     await this.#printWarnings()
     if (this.parser.flags?.debug ?? this.command.argv.includes('--debug')) this.#trace(error)
+
     const withDocument = this.parser.flags
       ? this.command.format === 'json' && this.parser.flags.jq === undefined
       : wantsErrorDocument(this.command.argv, this.command.runtime.env)

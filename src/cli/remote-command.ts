@@ -33,11 +33,13 @@ export function misplacedFlag(
   const isExec = REMOTE_COMMANDS[id] === 'exec'
   // For exec, all arguments before `--` are guests.
   if (!hasRemoteArguments(id) || (isExec && argv.includes('--'))) return undefined
+
   const isFlag = (word: string) => /^-./s.test(word)
   const positions = [...argv.keys()].filter((index) => !isFlag(argv[index]!) && !takesValue(argv[index - 1], flags))
   const hasSelector = isExec && argv.slice(0, positions[0]).some((word) => /^(-l|--selector|--all$)/.test(word))
   const start = positions[hasSelector ? 0 : 1]
   if (start === undefined || argv.slice(0, start).includes('--')) return undefined
+
   const flag = argv.slice(start).find((word) => isFlag(word))
   if (flag === undefined) return undefined
 
@@ -61,6 +63,7 @@ export function withSeparatorHint(
   platform: NodeJS.Platform,
 ): Failure {
   if (platform !== 'win32' || failed.kind !== 'usage' || !hasRemoteArguments(id) || argv.includes('--')) return failed
+
   const advice = "PowerShell may remove --, so type '--' with the quotes"
   return {...failed, hint: failed.hint === undefined ? advice : prose`${advice}. ${failed.hint}`}
 }

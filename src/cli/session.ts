@@ -66,6 +66,7 @@ export class Session {
 
   async settings(): Promise<ContextSettings> {
     if (this.part !== undefined) return this.part.context
+
     this.#settings ??= loadContext(this.command.environment, this.command.globals.context, (file) =>
       this.command.note(prose`ignoring contexts and images in ${file}; to approve the file: ${homelab`config trust`}`),
     )
@@ -138,6 +139,7 @@ export class Session {
   async warnAboutClockSkew(): Promise<void> {
     const aheadMs = (await this.connection()).serverTime() - this.command.runtime.now()
     if (Math.abs(aheadMs) <= CLOCK_TOLERANCE_MS) return
+
     const apart = `${Math.round(Math.abs(aheadMs) / 60_000)} minutes ${aheadMs > 0 ? 'ahead of' : 'behind'}`
     await this.command.warning(
       `the server clock is ${apart} the clock of this machine; ages are based on the server clock`,
@@ -153,6 +155,7 @@ export class Session {
   /** Adds the missing privilege, and the command that grants it, to a permission failure. */
   async withGrant(failed: Failure): Promise<Failure> {
     if (failed.kind !== 'permission' || this.#pve === undefined) return failed
+
     const {explainRefusal} = await import('./access/refusal.js')
     const {environment, runtime} = this.command
     const context = await this.command.settings()

@@ -71,6 +71,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     if (chartFile !== undefined && !/\.svg$/i.test(chartFile)) {
       this.fail('usage', `--chart-file: "${chartFile}" is not an SVG file`, {hint: 'use a name that ends with .svg'})
     }
+
     const span = chosen.since ?? (chosen.history || chartFile !== undefined ? 'hour' : undefined)
     const source = await this.source(argv as string[], flags)
     const {targets, columns, nameOf} = source
@@ -87,6 +88,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     if (source.isOne) {
       const [only] = done
       if (only?.ok !== true) return this.fail(only?.error as Failure)
+
       const {value} = only
       const text = [source.title(value), ...figureLines(source.figures(value), value.history as never, style)]
       const {historySpan, history = []} = value
@@ -99,6 +101,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
 
     this.endWith(exitCodeOfResults(done, targets.length))
     for (const failed of targetErrors(done)) await this.printError(failed)
+
     // The chart column finds its rows by identity, so the output must have no reason to copy them.
     const printed = withWholeSeconds(rows)
     return this.present<Results<S>, S>(summarizeResults(done, targets.length), {

@@ -12,6 +12,7 @@ export async function reportUncaught(error: unknown, argv: readonly string[]): P
   if (argv.includes('--debug') && error instanceof Error) {
     runtime.stderr.write(`${printableLines(error.stack ?? error.message)}\n`)
   }
+
   await reportFailure(failed, runtime, wantsErrorDocument(argv, runtime.env))
   return exitCodeOf(failed)
 }

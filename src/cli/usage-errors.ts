@@ -80,15 +80,19 @@ function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Pro
   if (/^(-X|--method$)/.test(flag) && command.includes('api')) {
     return prose`the method is part of the command (get, post, put or delete): ${homelab`proxmox api get PATH`}`
   }
+
   if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector')) {
     return `omit ${flag}; the list already includes all nodes`
   }
+
   if (/^(-t|--template)$/.test(flag) && READ_ONLY_COMMANDS.has(verb)) return JQ_HINT
+
   const isWatch = /^(-w|--watch|--follow)$/.test(flag) || (flag === '-f' && verb.endsWith('log'))
   if (!isWatch) return undefined
   if (verb === 'top') return `omit ${flag}; top refreshes automatically`
   // Repeating a command that changes something would be harmful.
   if (!READ_ONLY_COMMANDS.has(verb)) return undefined
+
   const words = [...command, ...argv.filter((word) => word.split('=')[0] !== flag)]
   // Without -x, watch passes its arguments to a shell, which would need a second level of quotes.
   const needsQuotes = shellLine(words) !== words.join(' ')
@@ -108,6 +112,7 @@ function foreignValueHint(value: string, {argv, command}: CommandLine): Prose | 
   if (/^proxmox (apply|diff|plan)$/.test(command.join(' '))) {
     return prose`put -f before each path: ${homelab`${command} -f ${value}`}`
   }
+
   const before = argv[argv.lastIndexOf(value) - 1]
   if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
   return before === '--json' ? fieldsHint(value) : undefined

@@ -67,6 +67,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
       checks,
     }
     if (summary.problems > 0 || unchecked > 0) this.endWith(EXIT_CODES['check-failed'])
+
     const maxPerCheck = flags.check === undefined ? MAX_FINDINGS_PER_CHECK : Infinity
     const text = findingsText(findings, maxPerCheck, this.runtime.stdout.isTTY)
     return this.present({findings, summary}, {text, paint: paintFindings, rows: findings, nameKey: 'subject'})

@@ -57,6 +57,7 @@ export default class Top extends BaseCommand<TopReport> {
     const streams = this.runtime.rawStreams?.() ?? processStreams(this.runtime.platform)
     const {runtime, signal} = this
     if (!streams.isTerminal || !runtime.stdout.isTTY || this.format !== 'table') return this.print()
+
     const paint = wantsColor(runtime.stdout, runtime.env) ? await stateColors() : undefined
     let state = firstState(await this.first())
     while (true) {
@@ -67,10 +68,12 @@ export default class Top extends BaseCommand<TopReport> {
         sleep: (ms, until) => runtime.sleep(ms, until),
       })
       if (watched.errand === undefined) break
+
       state = watched.state
       if (watched.errand === 'suspend') {
         // Continues here when the shell resumes the process. Windows has no job control.
         if (runtime.platform !== 'win32') suspend()
+
         continue
       }
 

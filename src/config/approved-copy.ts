@@ -19,6 +19,7 @@ const KEPT_COPIES = 10
 export function approvedProject(file: string, environment: AppEnvironment): ApprovedProject | undefined {
   const digest = approvedDigest(file, environment)
   if (digest === undefined) return undefined
+
   const project = createHash('sha256').update(file).digest('hex').slice(0, 16)
   const copy = path.join(stateFolder(environment), 'approved', project, digest, path.basename(file))
   return {digest, isCurrent: hasDigest(file, digest), locate: () => locate(file, copy, digest)}
@@ -40,13 +41,16 @@ export function outdatedText(file: string): Prose {
 function locate(file: string, copy: string, digest: string): Result<string, Failure> {
   const hasCopy = hasDigest(copy, digest)
   if (!hasDigest(file, digest)) return hasCopy ? ok(copy) : err(changedSinceApproval(file))
+
   try {
     // The digest does not cover permissions, and `chmod +x` needs no new approval.
     if (!hasCopy || modesOf(copy) !== modesOf(file)) writeCopy(file, copy, digest)
+
     // The plugins in the copy are not executable if the file system is mounted with noexec.
     for (const program of filesOf(copy).filter((name) => (modeOf(name) & 0o100) !== 0)) {
       fs.accessSync(program, fs.constants.X_OK)
     }
+
     return ok(copy)
   } catch {
     // A full or read-only state folder must not prevent a backup or a restore.
@@ -72,6 +76,7 @@ function writeCopy(file: string, copy: string, digest: string): void {
     if (!hasDigest(path.join(staging, path.basename(file)), digest)) throw new Error(`${file} has changed`)
     // Another process may have been faster, and may be running a plugin from its copy.
     if (hasDigest(copy, digest) && modesOf(copy) === modesOf(file)) return
+
     fs.rmSync(folder, {recursive: true, force: true})
     fs.renameSync(staging, folder)
   } finally {
@@ -93,6 +98,7 @@ function copyProject(file: string, target: string): void {
   const copied = new Set<string>()
   const copy = (source: string): void => {
     if (copied.has(source) || !fs.existsSync(source)) return
+
     copied.add(source)
     const name = path.join(target, path.relative(project, source))
     fs.mkdirSync(path.dirname(name), {recursive: true, mode: 0o700})

@@ -19,6 +19,7 @@ export function filesOf(file: string): string[] {
   const found = (entry: string): string[] => {
     const stats = fs.statSync(entry, {throwIfNoEntry: false})
     if (stats === undefined || known.has(fs.realpathSync(entry))) return []
+
     const real = fs.realpathSync(entry)
     known.add(real)
     if (stats.isDirectory()) {
@@ -27,12 +28,14 @@ export function filesOf(file: string): string[] {
     }
 
     if (!stats.isFile()) return []
+
     // A symlinked plugin loads its libraries from beside its target. Only targets inside the project come from the
     // project's author.
     const isLinked = path.dirname(real) !== fs.realpathSync(path.dirname(entry))
     const isOurs = real.startsWith(`${fs.realpathSync(project)}${path.sep}`)
     return [entry, ...(isLinked && isOurs ? found(path.dirname(real)) : [])]
   }
+
   return [file, ...['services.d', 'plugins.d'].flatMap((name) => found(path.join(project, name)))]
 }
 

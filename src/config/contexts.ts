@@ -58,14 +58,18 @@ export function putContext(
     const contexts = mapAt(document, 'contexts')
     const existing = contexts.get(context.name)
     if (existing !== undefined && !options.replace) return err(alreadyExists(context.name, file))
+
     const target = isMap(existing) ? existing : (document.createNode({}) as YAMLMap)
     for (const key of [...ADDRESS_KEYS, ...LOGIN_KEYS]) target.delete(key)
+
     const secret = storeSecret(context, environment)
     undoSecret = secret?.undo
     for (const [key, value] of Object.entries(fieldsOf(context))) target.set(key, document.createNode(value))
     if (existing !== target) contexts.set(context.name, target)
+
     const previous = document.get('currentContext')
     if (options.use === 'always' || typeof previous !== 'string') setFirst(document, 'currentContext', context.name)
+
     stored = {
       file,
       current: document.get('currentContext') === context.name,
@@ -120,6 +124,7 @@ export function keepTokenSecret(
 ): Result<string | undefined, Failure> {
   if (login?.kind !== 'token') return ok(undefined)
   if (replacement.kind === 'token' && replacement.id === login.id) return ok(undefined)
+
   const {id, secret} = login
   const file = secretFileOf(name, environment)
   const isInFile = secret.kind === 'file' && path.resolve(secret.path) === path.resolve(file) && fs.existsSync(file)
@@ -152,6 +157,7 @@ export function removeContext(environment: AppEnvironment, name: string, file: s
     return ok()
   }).map(() => {
     if (removed) fs.rmSync(secretFileOf(name, environment), {force: true})
+
     forgetTickets(name, environment)
     return removed
   })
@@ -218,6 +224,7 @@ export function addAuditIgnore(
     const present = document.getIn(keys)
     const list = isSeq(present) ? present : document.createNode([])
     for (const entry of entries) if (!list.toJSON().includes(entry)) list.add(entry)
+
     document.setIn(keys, list)
     return ok()
   })
@@ -234,6 +241,7 @@ export function setCurrentContext(
 ): ResultAsync<void, Failure> {
   return editConfiguration(userFile(environment), environment, (document): Result<void, Failure> => {
     if (!known.includes(name)) return err(unknownContext(name, known))
+
     setFirst(document, 'currentContext', name)
     return ok()
   })
@@ -295,6 +303,7 @@ function storeSecret(
 ): {file: string; undo: () => void} | undefined {
   const source = login?.kind === 'token' ? login.secret : login?.password
   if (source?.kind !== 'value') return undefined
+
   const file = secretFileOf(name, environment)
   fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
   const previous = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined
@@ -303,12 +312,14 @@ function storeSecret(
     if (previous === undefined) fs.rmSync(file, {force: true})
     else replaceFile(file, previous, environment.unique())
   }
+
   return {file, undo}
 }
 
 function mapAt(document: Document, key: string): YAMLMap {
   const present = document.get(key)
   if (isMap(present)) return present
+
   const created = document.createNode({}) as YAMLMap
   document.set(key, created)
   return created
@@ -319,6 +330,7 @@ function setFirst(document: Document, key: string, value: string): void {
   const isNew = !document.has(key)
   document.set(key, value)
   if (!isNew || !isMap(document.contents)) return
+
   const {items} = document.contents
   const pair = items.pop()
   if (pair !== undefined) items.unshift(pair)

@@ -96,6 +96,7 @@ function changeRecords(
 function readRecords(environment: AppEnvironment): Result<readonly DeploymentRecord[], Failure> {
   const file = recordsFile(environment)
   if (!fs.existsSync(file)) return ok([])
+
   try {
     const records = JSON.parse(fs.readFileSync(file, 'utf8')) as DeploymentRecord[]
     if (records.every((record) => typeof record.file === 'string' && typeof record.name === 'string')) {

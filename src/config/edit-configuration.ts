@@ -38,8 +38,10 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
     const stats = fs.statSync(target, {throwIfNoEntry: false})
     const guarded = stats === undefined ? [] : guardFile(target, environment.uid)
     if (guarded.length > 0) return err(configurationFailure(guarded))
+
     const read = stats === undefined ? ok('') : decodeText(fs.readFileSync(target), target)
     if (read.isErr()) return err({...read.error, kind: 'config-invalid'})
+
     const before = read.value
     const document = parseDocument(before)
     const folders = {file: target, home: environment.home}
@@ -48,8 +50,10 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
         .map(() => undefined)
         .mapErr(configurationFailure)
     }
+
     const edited = edit(document)
     if (edited.isErr()) return err(edited.error)
+
     const after = target.endsWith('.json')
       ? `${JSON.stringify(document, undefined, 2)}\n`
       : document.toString({flowCollectionPadding: false, lineWidth: 0})

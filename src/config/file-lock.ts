@@ -23,6 +23,7 @@ export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Fail
         async () => {
           const acquired = acquire(lock)
           if (acquired.isErr() || acquired.value) return acquired
+
           breakStale(lock)
           return undefined
         },
@@ -37,6 +38,7 @@ export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Fail
         },
       )
       if (acquired.isErr()) return err(acquired.error)
+
       try {
         return await work()
       } finally {
@@ -64,11 +66,13 @@ function acquire(lock: string): Result<boolean, Failure> {
 function breakStale(lock: string): void {
   const stats = fs.statSync(lock, {throwIfNoEntry: false})
   if (stats === undefined || Date.now() - stats.mtimeMs < STALE_MS) return
+
   const aside = `${lock}.${stats.ino}.stale`
   try {
     fs.renameSync(lock, aside)
     // Another process may have replaced the lock after it was checked. In this case, the new lock is put back.
     if (fs.statSync(aside).ino !== stats.ino) fs.linkSync(aside, lock)
+
     fs.rmSync(aside, {force: true})
   } catch {
     // Another process has already removed the stale lock.

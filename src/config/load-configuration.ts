@@ -28,6 +28,7 @@ export function loadProjectFile(
 ): ResultAsync<{readonly file: string; readonly settings: FileSettings} | undefined, Failure> {
   const file = projectFile(environment)
   if (file === undefined) return okAsync(undefined)
+
   const cache = new SettingsCache(stateFolder(environment), environment)
   return new ResultAsync(readSettings(file, environment, cache, false))
     .map((settings) => ({file, settings}))
@@ -43,9 +44,11 @@ async function load(environment: AppEnvironment): Promise<Result<Configuration, 
   ])
   const problems = [project, user].flatMap((settings) => (settings.isErr() ? settings.error : []))
   if (user.isErr() || project.isErr()) return err(configurationFailure(problems))
+
   const read = [files.project, files.user].filter((file, index) => [project, user][index]?.value !== undefined)
   const merged = merge(user.value ?? EMPTY, project.value ?? EMPTY, read as string[])
   if (files.project === undefined || project.value === undefined) return ok(merged)
+
   const unapproved = unapprovedParts(files.project, project.value)
   if (unapproved === undefined || isApproved(files.project, project.value, environment)) return ok(merged)
   return ok({...merge(user.value ?? EMPTY, withoutUnapproved(project.value), read as string[]), unapproved})
@@ -66,9 +69,11 @@ async function readSettings(
   try {
     const guarded = own ? guardFile(file, environment.uid) : guardProjectFile(file)
     if (guarded.length > 0) return err(guarded)
+
     const stamp = stampOf(fs.statSync(file, {bigint: true}), environment.version)
     const cached = cache.get(file, stamp)
     if (cached) return ok(cached)
+
     const {readSettingsFile} = await import('./read-settings-file.js')
     const settings = readSettingsFile({file, home: environment.home})
     if (settings.isErr()) return settings

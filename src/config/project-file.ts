@@ -16,6 +16,7 @@ const PROJECT_FILES = ['.homelab.yaml', 'homelab.yaml', '.homelab.yml', '.homela
  */
 export function projectFile(environment: AppEnvironment): string | undefined {
   if (environment.ignoreProject === true) return undefined
+
   const explorer = new ProjectExplorer(environment.cwd)
   try {
     return explorer.search(environment.cwd)?.filepath
@@ -55,6 +56,7 @@ class ProjectExplorer extends ExplorerSync {
     this.candidate = files.find((file) => fs.existsSync(file))
     if (this.candidate === undefined) return []
     if (guardProjectFile(this.candidate).length > 0) throw new Error(`${this.candidate} is not safe to read`)
+
     fs.accessSync(this.candidate, fs.constants.R_OK)
     return [this.candidate]
   }

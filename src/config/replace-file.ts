@@ -25,6 +25,7 @@ export function replaceFile(file: string, text: string, unique: string, access?:
   try {
     fs.writeFileSync(descriptor, text)
     if (access !== undefined) setAccess(descriptor, access)
+
     fs.fsyncSync(descriptor)
     renameWhenClosed(temporary, file)
   } catch (error) {
@@ -48,6 +49,7 @@ export function renameWhenClosed(from: string, to: string): void {
       return fs.renameSync(from, to)
     } catch (error) {
       if (retry === RETRIES || !mayBeInUse(error)) throw error
+
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS)
     }
   }

@@ -61,6 +61,7 @@ export function readSecretFile(file: string, uid: number | undefined): Result<Ui
     if (problem !== undefined) {
       return fail('config-invalid', `secret file ${problem.file} ${problem.message}`, {hint: problem.remedy})
     }
+
     const descriptor = fs.openSync(file, 'r')
     try {
       const {mode} = fs.fstatSync(descriptor)

@@ -15,6 +15,7 @@ const ticketFolder = (environment: AppEnvironment): string => path.join(stateFol
 export function forgetTickets(context: string, environment: AppEnvironment): void {
   const folder = ticketFolder(environment)
   if (!fs.existsSync(folder)) return
+
   for (const file of fs.readdirSync(folder)) {
     const owner = file.replace(/-[\da-f]+\.json$/, '')
     if (owner === fileNameOf(context)) fs.rmSync(path.join(folder, file), {force: true})
@@ -40,6 +41,7 @@ export class SavedTicket {
     try {
       const {uid} = this.environment
       if (guardFile(this.#file, uid).length + guardSecretFile(this.#file, uid).length > 0) return undefined
+
       const {at, ticket} = JSON.parse(fs.readFileSync(this.#file, 'utf8')) as {at: number; ticket: string}
       return now >= at && now - at < MAX_AGE_MS ? new Secret(ticket) : undefined
     } catch {

@@ -37,6 +37,7 @@ export class SettingsCache {
 
   put(file: string, stamp: string, settings: FileSettings): void {
     if (holdsSecret(settings)) return
+
     const {[file]: _old, ...others} = this.#load()
     const kept = Object.entries(others).slice(0, MAX_ENTRIES - 1)
     try {

@@ -8,8 +8,10 @@ export function memoize<K, V>(compute: (key: K) => V, limit = Number.POSITIVE_IN
   return (key) => {
     const cached = results.get(key)
     if (cached !== undefined || results.has(key)) return cached as V
+
     const result = compute(key)
     if (results.size >= limit) results.clear()
+
     results.set(key, result)
     return result
   }

@@ -76,15 +76,18 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
     // The path builder exposes the object that it is given, so that object must not contain secrets.
     return proxmoxApi({doRequest})
   }
+
   const opener = ({endpoint, path, port, ticket}: TerminalAddress, signal: AbortSignal | undefined) => {
     const params = {port, vncticket: ticket.reveal()}
     return (onMessage: TerminalOptions['onOutput']) =>
       engine.openChannel(endpoint, `${path}/vncwebsocket`, params, {onMessage, signal})
   }
+
   const join = async (address: TerminalAddress, options: TerminalOptions): Promise<Terminal | undefined> => {
     const {joinTerminal} = await import('./console/terminal.js')
     return joinTerminal(address, opener(address, options.signal), options)
   }
+
   const capture = async (address: TerminalAddress, options: CaptureOptions): Promise<Result<Bitmap, Failure>> => {
     const {captureScreen} = await import('./console/vnc.js')
     return captureScreen(opener(address, options.signal), options)
@@ -146,5 +149,6 @@ function sessionCredentials({kind, name, secret}: NonNullable<Session['login']>)
 /** The engine only throws RequestError. Any other error is a bug, and must not be mistaken for a server response. */
 function asRequestError(error: unknown, method: Method): RequestError {
   if (error instanceof RequestError) return error
+
   throw error instanceof Error ? error : new Error(`unexpected ${method} failure`)
 }

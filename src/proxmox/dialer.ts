@@ -38,6 +38,7 @@ export class Dialer {
   async dial(endpoint: string, trust: EndpointTrust, signal?: AbortSignal): Promise<TLSSocket> {
     const options = {signal, timeoutMs: this.timeoutMs}
     if (this.#proxy === undefined) return connectTls(endpoint, trust, options)
+
     const {connectThroughProxy, routeTo} = await import('./proxy.js')
     const route = this.#proxied.has(endpoint) ? 'proxy' : await routeTo(endpoint, this.#proxy, options)
     if (route === 'direct') return connectTls(endpoint, trust, options)
@@ -48,6 +49,7 @@ export class Dialer {
         return await connectTls(endpoint, trust, options)
       } catch (error) {
         if (!(error instanceof DialError) || error.problem.kind !== 'not-connected' || signal?.aborted) throw error
+
         direct = error.problem
       }
     }
@@ -59,6 +61,7 @@ export class Dialer {
     } catch (error) {
       this.#proxied.delete(endpoint)
       if (direct === undefined || !(error instanceof DialError) || error.problem.kind !== 'not-connected') throw error
+
       // The direct attempt says more about a server in the LAN, for example that it is only restarting.
       throw new DialError({...direct, proxyError: error.problem.proxyError})
     }

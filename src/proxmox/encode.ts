@@ -12,6 +12,7 @@ export function encodePath(path: string): string | undefined {
   for (const segment of segments) {
     const plain = segment.replaceAll(/%2f/gi, '/')
     if (plain === '' || plain === '.' || plain === '..') return undefined
+
     // A lone surrogate cannot be encoded, so replace it with U+FFFD, as URLs do.
     encoded.push(encodeURIComponent(plain.replaceAll(/\p{Surrogate}/gu, '\uFFFD')))
   }
@@ -26,6 +27,7 @@ export function encodePath(path: string): string | undefined {
  */
 export function encodeForm(params: Params | undefined): string {
   if (!params) return ''
+
   const form = new URLSearchParams()
   for (const [name, value] of Object.entries(params)) {
     if (value === undefined || value === null) continue

@@ -46,10 +46,12 @@ function remove(file: string): void {
 /** Ignores invalid entries: the file may have been edited. */
 function parseLearnedEndpoints(value: unknown): LearnedEndpoints | undefined {
   if (!isRecord(value)) return undefined
+
   const anchor = asFingerprint(value.anchor)
   const nodes: Record<string, LearnedNode> = {}
   for (const [node, fields] of Object.entries(isRecord(value.nodes) ? value.nodes : {})) {
     if (!isRecord(fields)) continue
+
     const endpoint = asEndpoint(fields.endpoint)
     const fingerprint = asFingerprint(fields.fingerprint)
     nodes[node] = {...(endpoint !== undefined && {endpoint}), ...(fingerprint !== undefined && {fingerprint})}

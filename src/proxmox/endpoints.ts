@@ -84,6 +84,7 @@ export class EndpointList {
     const index = this.#configured.findIndex((endpoint) => endpoint.url === url)
     const own = this.#configured[index]?.pin
     if (own !== undefined) return {kind: 'pin', fingerprint: own}
+
     const {trust} = this.#settings
     if (trust.kind !== 'pin') {
       // A certificate need not list a learned address, so prefer the fingerprint that the cluster reported.
@@ -93,8 +94,10 @@ export class EndpointList {
 
     const {fingerprint, others = []} = trust
     if (index === 0 && others.length === 0) return {kind: 'pin', fingerprint: this.#anchor ?? fingerprint}
+
     const pin = this.#nodePin(url) ?? this.#pins[url]
     if (pin !== undefined) return {kind: 'pin', fingerprint: pin}
+
     const cluster = Object.values(this.#nodes).map((node) => node.fingerprint)
     return {
       kind: 'any-of',
@@ -120,6 +123,7 @@ export class EndpointList {
     for (const failed of failedBefore) this.#failed[failed] = this.clock.now()
     // From now on, only this fingerprint is accepted for the endpoint, and no longer those of other nodes.
     if (fingerprint !== undefined && this.requiredTrust(url).kind === 'any-of') this.#pins[url] = fingerprint
+
     this.#save()
   }
 
@@ -136,6 +140,7 @@ export class EndpointList {
       if (row.type !== 'node' || typeof row.name !== 'string' || typeof row.ip !== 'string') continue
       // Behind a tunnel, the node addresses that the cluster reports are unreachable.
       if (isLoopback(through.host) && !isLoopback(row.ip)) continue
+
       const endpoint = nodeEndpoint(row.ip, via)
       if (endpoint !== undefined) this.#nodes[row.name] = {...this.#nodes[row.name], endpoint}
     }
@@ -148,8 +153,10 @@ export class EndpointList {
     this.#keepOnly(rows(data).flatMap(({node}) => (typeof node === 'string' ? [node] : [])))
     for (const row of rows(data)) {
       if (typeof row.node !== 'string' || typeof row.ssl_fingerprint !== 'string') continue
+
       const fingerprint = normalizeFingerprint(row.ssl_fingerprint)
       if (fingerprint === undefined) continue
+
       const before = this.#nodes[row.node]?.fingerprint
       if (before !== undefined && before !== fingerprint) {
         // The cluster reports a new certificate for this node, so the old fingerprint is no longer valid.
@@ -165,10 +172,13 @@ export class EndpointList {
   /** Forgets nodes that have left the cluster, so that no credentials are sent to them. */
   #keepOnly(members: readonly string[]): void {
     if (members.length === 0) return
+
     for (const [name, {endpoint, fingerprint}] of Object.entries(this.#nodes)) {
       if (members.includes(name)) continue
+
       delete this.#nodes[name]
       if (endpoint !== undefined) delete this.#failed[endpoint]
+
       for (const [url, pin] of Object.entries(this.#pins)) if (pin === fingerprint) delete this.#pins[url]
     }
   }
@@ -192,6 +202,7 @@ export class EndpointList {
       .map((trust) => (trust.kind === 'pin' ? trust.fingerprint : ''))
     return nodes.flatMap(({endpoint, fingerprint}) => {
       if (endpoint === undefined || fingerprint === undefined || configured.has(endpoint)) return []
+
       // Skip a node that is already configured under another name. The fingerprint identifies it, unless nodes share a
       // certificate.
       const shared = nodes.filter((node) => node.fingerprint === fingerprint).length > 1
@@ -228,8 +239,10 @@ export class EndpointList {
 
   #save(): void {
     if (!this.#memory) return
+
     const text = JSON.stringify(this.knowledge())
     if (text === this.#saved) return
+
     this.#saved = text
     this.#memory.save(this.knowledge())
   }

@@ -125,11 +125,13 @@ export class Engine {
     if (encoded === undefined) {
       throw new RequestError({kind: 'invalid-path'}, {method, path: redact(path, this.#secrets)})
     }
+
     const call: Call = {method, path: encoded, params, signal: options.signal}
     const send = () => this.#authenticated(call)
     if (method !== 'get') {
       return this.#deps.aroundWrite?.({method, path: path.replace(/^\/?/, '/'), params}, send) ?? send()
     }
+
     const reply = await send()
     this.#harvest(encoded, reply.data)
     await this.#learnPins(encoded)
@@ -142,6 +144,7 @@ export class Engine {
    */
   async #learnPins(asked: string): Promise<void> {
     if (this.#hasAskedForPins || asked === '/nodes' || !this.#settings.credentials || !this.endpoints.lacksPins) return
+
     this.#hasAskedForPins = true
     await this.request('get', '/nodes').catch(() => {})
   }
@@ -154,6 +157,7 @@ export class Engine {
   async upload(path: string, form: UploadForm, options: UploadOptions = {}): Promise<Reply> {
     const encoded = encodePath(path)
     if (encoded === undefined) throw new RequestError({kind: 'invalid-path'}, {method: 'post', path})
+
     const params = {...Object.fromEntries(form.fields), filename: form.filename}
     const unrepeatable = form.source.repeatable !== true
     const call: Call = {method: 'post', path: encoded, params, signal: options.signal, unrepeatable}
@@ -185,6 +189,7 @@ export class Engine {
   async download(path: string, params: Params, {onData, signal}: DownloadOptions): Promise<void> {
     const encoded = encodePath(path)
     if (encoded === undefined) throw new RequestError({kind: 'invalid-path'}, {method: 'get', path})
+
     await this.#authenticated({method: 'get', path: encoded, params, signal, onData})
   }
 
@@ -195,6 +200,7 @@ export class Engine {
   async openChannel(endpoint: string, path: string, params: Params, options: ChannelOptions): Promise<Channel> {
     const encoded = encodePath(path)
     if (encoded === undefined) throw new RequestError({kind: 'invalid-path'}, {method: 'get', path})
+
     const call: Call = {method: 'get', path: encoded, params, signal: options.signal}
     const authenticator = await (this.#authenticator ??= this.#createAuthenticator())
     const headers = await authenticator.headers('get')
@@ -250,6 +256,7 @@ export class Engine {
     if (credentials.kind === 'token') {
       return {...session, login: {kind: 'token', name: credentials.id, secret: credentials.secret.reveal()}}
     }
+
     const secret = (await this.ticket()) ?? credentials.password.reveal()
     return {...session, login: {kind: 'password', name: credentials.username, secret}}
   }
@@ -263,6 +270,7 @@ export class Engine {
     this.#closed = true
     this.#closing.abort()
     for (const http of this.#https.values()) http.close()
+
     for (const channel of this.#channels) channel.destroy()
   }
 
@@ -299,6 +307,7 @@ export class Engine {
         return await send()
       } catch (error) {
         if (!(error instanceof RequestError) || mayHaveBlocked(call.path, error.problem)) throw error
+
         const pause = retryPause(error.problem, {
           repeatable: (call.method === 'get' && call.onData === undefined) || call.harmless === true,
           resendable: call.unrepeatable !== true,
@@ -309,6 +318,7 @@ export class Engine {
           random: random(),
         })
         if (pause === undefined || this.#closed) throw error
+
         await clock.sleep(pause, call.signal ?? this.#deps.signal)
       }
     }
@@ -359,6 +369,7 @@ export class Engine {
     }
 
     if (untrusted) throw this.#error(untrusted.problem, call, untrusted.endpoint)
+
     throw this.#error(noEndpointConnected(attempts), call, attempts[0]?.endpoint)
   }
 
@@ -385,6 +396,7 @@ export class Engine {
 
   async #exchange(endpoint: string, request: HttpRequest, call: Call): Promise<HttpReply | {problem: RequestProblem}> {
     if (this.#closed) return {problem: {kind: 'aborted', sent: false}}
+
     try {
       return await this.#http(endpoint).exchange(request, [call.signal, this.#deps.signal])
     } catch (error) {
@@ -483,6 +495,7 @@ export class Engine {
   ): void {
     const {onDebug} = this.#deps
     if (!onDebug) return
+
     const params = Object.entries(call.params ?? {})
       .filter(([, value]) => value !== undefined && value !== null)
       .map(([name, value]) => `${name}=${isSecretParameter(name, String(value)) ? REDACTED : String(value)}`)

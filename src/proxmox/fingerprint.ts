@@ -46,6 +46,7 @@ export function probeCertificate(url: string, options: ProbeOptions = {}): Resul
   if (endpoint === undefined) {
     return failAsync('usage', `invalid URL "${url}"`, {hint: 'Use e.g. https://pve1.example.com:8006'})
   }
+
   return ResultAsync.fromPromise(probe(endpoint, options), (error) => asFailure(error, endpoint, options.signal))
 }
 
@@ -57,6 +58,7 @@ async function probe(
   const certificate = socket.getPeerX509Certificate()
   socket.destroy()
   if (certificate === undefined) throw new DialError({kind: 'not-connected', reason: 'tls', code: 'NO_CERTIFICATE'})
+
   const hasOurName = tls.checkServerIdentity(hostAndPort(url).host, certificate.toLegacyObject()) === undefined
   return {
     url,
@@ -77,6 +79,7 @@ function oneLine(name: string): string {
 function asFailure(error: unknown, endpoint: string, signal: AbortSignal | undefined): Failure {
   if (signal?.aborted) return failure('interrupted', `Interrupted while fetching the certificate of ${endpoint}`)
   if (!(error instanceof DialError)) throw error
+
   const cause = error.problem.kind === 'not-connected' ? error.problem : ({reason: 'untrusted'} as const)
   const attempt = {endpoint, reason: cause.reason}
   return failure('unreachable', `Cannot fetch the certificate: ${endpoint} ${describeReason(cause)}`, {

@@ -79,6 +79,7 @@ export class HttpEndpoint {
       const onReady = (socket: TLSSocket): void => {
         this.#fingerprint = peerFingerprint(socket)
         if (isSimulator(socket)) this.isSimulator = true
+
         callback(null, socket)
       }
 
@@ -155,14 +156,17 @@ export class HttpEndpoint {
       const finish = (act: () => void): void => {
         cancel()
         for (const signal of signals) signal?.removeEventListener('abort', onAbort)
+
         act()
       }
+
       const giveUp = (problem: ExchangeProblem): void => {
         given ??= problem
         call.destroy()
         // A request that is still waiting for its connection emits no event when it is destroyed.
         fail(new Error('cancelled'))
       }
+
       const onAbort = (): void => giveUp({kind: 'aborted', sent: wasSent()})
       const onTimeout = (): void => {
         this.#dropIdle()
@@ -170,6 +174,7 @@ export class HttpEndpoint {
           wasSent() ? {kind: 'lost', reason: 'timeout'} : {kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'},
         )
       }
+
       const fail = (error: NodeJS.ErrnoException): void =>
         finish(() => {
           if (given) {
@@ -218,6 +223,7 @@ export class HttpEndpoint {
         message.on('data', (chunk: Buffer) => {
           if (onData !== undefined) {
             if (given) return
+
             cancel()
             cancel = startTimeout(this.#limits.timeoutMs, onTimeout)
             onData(chunk)
@@ -253,12 +259,14 @@ async function decodeReply(message: IncomingMessage, bytes: Buffer, maxAnswerByt
   const head = {status, reason, date: headers.date, retryAfter: headers['retry-after']}
   // Proxmox VE always compresses the journal, even if the request does not accept gzip.
   if (headers['content-encoding'] !== 'gzip') return {...head, body: bytes.toString('utf8')}
+
   const {gunzipSync} = await import('node:zlib')
   try {
     return {...head, body: gunzipSync(bytes, {maxOutputLength: maxAnswerBytes}).toString('utf8')}
   } catch (error) {
     const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE'
     if (isTooLarge) throw new ExchangeError(tooLarge(status, maxAnswerBytes))
+
     throw new ExchangeError({kind: 'protocol', status, detail: 'cannot decompress the response'})
   }
 }

@@ -33,6 +33,7 @@ export async function routeTo(
   const {host, port} = hostAndPort(endpoint)
   const exceptions = ['localhost', ...noProxy.toLowerCase().split(/[\s,]+/)]
   if (exceptions.some((entry) => matches(entry, host, port))) return 'direct'
+
   // A name that does not resolve here may be known to the proxy.
   const found = isAddress(host) ? [host] : await resolveHost(host, options.signal)
   const addresses = compact(found.map((address) => parseIp(address)))
@@ -43,9 +44,11 @@ export async function routeTo(
 /** As in curl, an entry of `NO_PROXY` is `*`, a network, or a host with its subdomains. As in Go, it may have a port. */
 function matches(entry: string, host: string, port: number): boolean {
   if (entry === '*') return true
+
   const pattern = entry.replace(new RegExp(`:${port}$`), '').replaceAll(/^\*?\.|\.$|[[\]]/g, '')
   const ip = parseIp(host)
   if (ip === undefined) return `.${host.replace(/\.$/, '')}`.endsWith(`.${pattern}`)
+
   const network = parseCidr(pattern)
   return network !== undefined && contains(network, ip)
 }
@@ -92,11 +95,13 @@ function parseProxy(text: string): URL {
   // An unencoded slash turns the start of a password into the port, so an invalid value is never shown.
   const isValid = url !== undefined && /^https?:$/.test(url.protocol) && url.pathname + url.search + url.hash === '/'
   if (isValid) return url
+
   throw proxyFailure('HTTPS_PROXY must have the form http://HOST:PORT or http://USER:PASSWORD@HOST:PORT')
 }
 
 async function connectToProxy(proxy: URL, options: ConnectOptions): Promise<net.Socket> {
   if (proxy.protocol === 'https:') return connectTls(proxy.origin, {kind: 'system'}, options)
+
   const {host} = hostAndPort(proxy.origin)
   const socket = net.connect({host, port: Number(proxy.port || 80), ...lookupOptions(host)})
   await untilReady(socket, 'connect', options, isAddress(host))
@@ -120,6 +125,7 @@ function requestTunnel(
     const onData = (chunk: Buffer): void => {
       head += chunk.toString('latin1')
       if (!/\r?\n\r?\n/.test(head) && head.length < MAX_HEADER_LENGTH) return
+
       socket.off('data', onData)
       const status = /^HTTP\/1\.[01] (\d{3})/.exec(head)?.[1]
       done(status === undefined ? undefined : Number(status))

@@ -86,6 +86,7 @@ function isFromProxy(status: number, json: Record<string, unknown> | undefined):
  */
 function secondsUntil(retryAfter: string | undefined, date: string | undefined): number | undefined {
   if (retryAfter === undefined) return undefined
+
   const seconds = /^\d{1,9}$/.test(retryAfter)
     ? Number(retryAfter)
     : (Date.parse(retryAfter) - Date.parse(date ?? '')) / 1000

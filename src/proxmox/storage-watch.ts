@@ -11,6 +11,7 @@ export class StorageWatch {
   suspect(node: string, storage?: string): void {
     const storages = this.#suspects.get(node) ?? new Set()
     if (storage !== undefined) storages.add(storage)
+
     this.#suspects.set(node, storages)
   }
 

@@ -73,6 +73,7 @@ export class TicketAuthenticator implements Authenticator {
   async #current(): Promise<Ticket> {
     const held = this.#ticket
     if (held && this.#deps.clock.now() - held.issuedAt < RENEW_AFTER_MS) return held
+
     this.#login ??= this.#obtain(held).finally(() => {
       this.#login = undefined
     })
@@ -84,6 +85,7 @@ export class TicketAuthenticator implements Authenticator {
       this.#ticket = (held && (await this.#renew(held))) ?? (await this.#logIn())
     } catch (error) {
       if (isUnauthorized(error)) this.#onTicket?.(undefined)
+
       throw error
     }
 
@@ -95,10 +97,12 @@ export class TicketAuthenticator implements Authenticator {
   async #renew(held: Ticket): Promise<Ticket | undefined> {
     const age = this.#deps.clock.now() - held.issuedAt
     if (age >= EXPIRES_AFTER_MS) return undefined
+
     try {
       return this.#read(await this.#post({password: held.ticket}, true)).ticket
     } catch (error) {
       if (isUnauthorized(error)) return undefined
+
       throw error
     }
   }
@@ -106,6 +110,7 @@ export class TicketAuthenticator implements Authenticator {
   async #logIn(): Promise<Ticket> {
     const first = this.#read(await this.#post({password: this.#password}, true))
     if (!first.challenge) return first.ticket
+
     const kinds = offeredFactors(first.challenge)
     for (let attempt = 1; ; attempt++) {
       const answer = await this.#deps.otp?.({

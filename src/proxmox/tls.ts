@@ -75,6 +75,7 @@ export async function connectTls(
   await untilReady(socket, 'secureConnect', {signal, timeoutMs}, startsWithTcp)
   const mismatch = checkPin(socket, trust)
   if (mismatch === undefined) return socket
+
   discard(socket)
   throw mismatch
 }
@@ -94,12 +95,14 @@ export function untilReady(
     let settled = false
     const settle = (problem?: DialProblem): void => {
       if (settled) return
+
       settled = true
       cancel()
       signal?.removeEventListener('abort', onClose)
       socket.off('error', onError)
       socket.off('close', onClose)
       if (problem === undefined) return resolve()
+
       discard(socket)
       reject(new DialError(problem))
     }
@@ -137,6 +140,7 @@ function discard(socket: Socket): void {
 export function systemCas(): string | undefined {
   const runtime: typeof tls & {getCACertificates?(store: 'default' | 'system'): string[]} = tls
   if (runtime.getCACertificates === undefined) return undefined
+
   const all = new Set([...runtime.getCACertificates('default'), ...runtime.getCACertificates('system')])
   return [...all].join('\n')
 }
@@ -252,6 +256,7 @@ function dialProblem(error: NodeJS.ErrnoException & {errors?: NodeJS.ErrnoExcept
   // If all addresses of a name fail, Node throws an AggregateError; use the code of the first one.
   const code = error.code ?? error.errors?.[0]?.code ?? 'UNKNOWN'
   if (UNTRUSTED.has(code)) return {kind: 'certificate-untrusted', code}
+
   const reason = REASONS[code] ?? (/^ERR_(SSL|TLS)/.test(code) ? 'tls' : 'other')
   return {kind: 'not-connected', reason, code}
 }

@@ -43,6 +43,7 @@ const MAX_ANSWER = 1024 * 1024
  */
 export async function sendUpload(request: UploadRequest): Promise<UploadOutcome> {
   if (request.signals.some((signal) => signal?.aborted)) return {problem: {kind: 'aborted', sent: false}}
+
   const socket = await connect(request)
   return 'problem' in socket ? socket : new Upload(request, socket).run()
 }
@@ -97,10 +98,12 @@ class Upload {
       const onAbort = (): void => this.#end({problem: {kind: 'aborted', sent: this.#whole}})
       this.#settle = (outcome) => {
         for (const signal of signals) signal?.removeEventListener('abort', onAbort)
+
         resolve(outcome)
       }
 
       for (const signal of signals) signal?.addEventListener('abort', onAbort)
+
       this.#call.on('error', (error: NodeJS.ErrnoException) => this.#broken('reset', error.code))
       this.#call.on('close', () => this.#broken('reset'))
       this.#call.on('response', (message) => this.#read(message))
@@ -116,6 +119,7 @@ class Upload {
       for await (const piece of form.source.pieces()) {
         if (this.#over || this.#answering) return
         if (this.#sentBytes + piece.length > sizeBytes) throw new Error(`more than ${sizeBytes} bytes`)
+
         await this.#write(piece)
         this.#sentBytes += piece.length
         onSent?.(this.#sentBytes)
@@ -124,11 +128,13 @@ class Upload {
       if (this.#sentBytes < sizeBytes) throw new Error(`ended after ${this.#sentBytes} of ${sizeBytes} bytes`)
     } catch (error) {
       if (this.#answering) return
+
       this.#end({problem: {kind: 'source', detail: error instanceof Error ? error.message : String(error)}})
       return
     }
 
     if (this.#over || this.#answering) return
+
     this.#whole = true
     this.#await(this.#request.timeoutMs)
     this.#call.end(this.#tail)
@@ -137,11 +143,13 @@ class Upload {
   /** Resolves when the connection has accepted the bytes, or has ended. */
   #write(bytes: Uint8Array): Promise<void> {
     if (this.#over) return Promise.resolve()
+
     this.#await(STALL_MS)
     return new Promise((resolve) => {
       const done = (): void => {
         // Suspend the stall timeout while reading from the source, because a pipe can be slow.
         if (!this.#answering) clearTimeout(this.#timer)
+
         this.#call.off('close', done)
         resolve()
       }
@@ -187,6 +195,7 @@ class Upload {
 
   #end(outcome: UploadOutcome): void {
     if (this.#over) return
+
     this.#over = true
     clearTimeout(this.#timer)
     this.#call.destroy()

@@ -77,6 +77,7 @@ function withApiHint(failed: Failure): Failure {
   const isUnknownCall = failed.kind === 'not-supported' && failed.details?.status === 501
   if (!isUnknownCall && failed.kind !== 'invalid-parameter') return failed
   if (failed.details?.reason === 'typo') return failed
+
   const hint = isUnknownCall
     ? prose`Not every release has every path; see: ${homelab`proxmox api paths`}`
     : 'To list the parameters of this path, run the command with --help'
@@ -100,6 +101,7 @@ export async function describePath(path: string): Promise<ApiMethodDescription[]
   return ['GET', 'POST', 'PUT', 'DELETE'].flatMap((method) => {
     const found = schema.match(method, path)
     if (found === undefined) return []
+
     const {parameters} = found.method
     // Some methods have different parameters for each type of entry.
     const variants = parameters.allOf?.flatMap((variant) => [variant, ...(variant.oneOf ?? [])]) ?? [parameters]

@@ -112,9 +112,11 @@ export class EntryRepository {
         details: {field: 'ID', value: id},
       })
     }
+
     return ResultAsync.fromSafePromise(parameterErrors({release, method, path}, parameters)).andThen((errors) => {
       const [first] = Object.entries(errors)
       if (first === undefined) return okAsync<void, Failure>(undefined)
+
       const [name, problem] = first
       const isId = name === kind.id || kind.idParts?.(id)[name] !== undefined
       const field = isId ? 'ID' : `--${flagFor(kind, name)}`
@@ -134,6 +136,7 @@ export class EntryRepository {
    */
   async unsetParameters({method, path}: EntryRequest, names: readonly string[], release: string): Promise<Parameters> {
     if (names.length === 0) return {}
+
     const type = await parameterType({release, method, path}, 'delete')
     // For a pool, `delete` is a boolean that removes members.
     if (type === false || type === 'boolean') return Object.fromEntries(names.map((name) => [name, '']))

@@ -62,6 +62,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       if (isWrite(error) && !isRejectedByProxy(problem)) {
         return unknownOutcome(error, what, describe(problem), proxyDetails(problem))
       }
+
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
         hint: proxyHint(problem),
         details: {...proxyDetails(problem), endpoint: error.endpoint},
@@ -217,6 +218,7 @@ function fromStatus(error: RequestError, problem: Problem<'status'>, what: strin
   if (meaning && (status !== 501 || meaning.kind === 'not-supported')) {
     return withMeaning(meaning, cannot + errorText, details)
   }
+
   if (status === 400) {
     return failure('invalid-parameter', cannot + (errorText || 'a parameter is not accepted'), {
       hint: 'The server rejected this. For the options and values that it accepts, see https://pve.proxmox.com/pve-docs/api-viewer/',
@@ -253,6 +255,7 @@ function pendingHint(path: string, fields: readonly (readonly [string, string])[
   const keys = fields.flatMap(([name, text]) => (text.startsWith('hotplug problem') ? [name] : []))
   const [, vmid] = /^\/nodes\/[^/]+\/qemu\/(\d+)\/config$/.exec(path) ?? []
   if (keys.length === 0 || vmid === undefined) return undefined
+
   const revert = homelab`proxmox vm config set ${vmid} --revert ${keys.join(',')}`
   return prose`The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
 }

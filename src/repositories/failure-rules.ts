@@ -603,10 +603,12 @@ export function classifyError(whole: string, vmid?: string): ErrorClassification
   for (const rule of RULES) {
     const match = rule.pattern.exec(text)
     if (!match) continue
+
     const found: Record<string, string> = {input: text, ...(vmid !== undefined && {vmid})}
     const details: Record<string, unknown> = {}
     for (const [group, value] of Object.entries(match.groups ?? {})) {
       if (value === undefined) continue
+
       // A name that occurs several times in a pattern is numbered: node, node2, …
       const name = group.replace(/\d$/, '')
       found[name] = value

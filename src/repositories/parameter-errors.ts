@@ -35,6 +35,7 @@ export async function schemaObjections(
 ): Promise<Readonly<Record<string, string>>> {
   const found = await findMethod(method)
   if (found === undefined) return {}
+
   const {validateParameters} = await import('../schema/validate.js')
   const all = {...found.pathParams, ...parameters}
   // Only the server knows its custom CPU models, so any name is accepted.

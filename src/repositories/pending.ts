@@ -17,6 +17,7 @@ export class PendingRepository {
     if (pending === 'network') {
       return this.diff(node).map((diff) => diff.split('\n').filter((line) => /^[+-](?![+-]{2} )/.test(line)))
     }
+
     return ResultAsync.combine([this.sdn('zones'), this.sdn('controllers'), this.sdn('vnets')]).andThen(
       ([zones = [], controllers = [], vnets = []]) =>
         // The subnets of a VNet that will be deleted cannot be read.

@@ -61,6 +61,7 @@ export class Pve {
   #once<T>(type: unknown, create: () => T): T {
     const known = this.#created.get(type) as T | undefined
     if (known !== undefined) return known
+
     const created = create()
     this.#created.set(type, created)
     return created

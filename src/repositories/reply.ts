@@ -13,6 +13,7 @@ import {logWrite, workLog} from './work-log.js'
 export function asNumber(value: unknown): number | undefined {
   if (typeof value === 'number') return value
   if (typeof value !== 'string' || value.trim() === '') return undefined
+
   const number = Number(value)
   return Number.isNaN(number) ? undefined : number
 }
@@ -109,6 +110,7 @@ export async function requestFailure(error: unknown, what: string): Promise<Fail
   const isRead = error instanceof RequestError && error.method === 'get'
   if (isRead && failed.kind !== 'interrupted') workLog()?.failedReads.push(failed)
   if (failed.kind !== 'invalid-parameter') return failed
+
   const {typoHint} = await import('./typo-hint.js')
   const suggestion = typoHint(error)
   return suggestion === '' ? failed : {...failed, hint: suggestion.trim(), details: {...failed.details, reason: 'typo'}}

@@ -13,8 +13,10 @@ const UNKNOWN_VALUE = /^value '([^']{1,64})' does not have a value in the enumer
  */
 export function typoHint(error: unknown): string {
   if (!(error instanceof RequestError) || error.problem.kind !== 'status') return ''
+
   const hints = Object.entries(error.problem.errors ?? {}).map(([name, text]) => {
     if (UNKNOWN_NAME.test(text)) return didYouMean(name, knownNames(error, name))
+
     const [, value, choices = ''] = UNKNOWN_VALUE.exec(text) ?? []
     return value === undefined ? '' : didYouMean(value, choices.split(', '))
   })

@@ -35,6 +35,7 @@ export interface CompiledProperty {
 function compileFormat(format: PropertySchema['format'], formats: NamedFormats): CompiledProperty['format'] {
   if (format === undefined) return undefined
   if (typeof format === 'object') return {name: undefined, properties: new CompiledProperties(format, formats)}
+
   const properties = formats[format]
   return properties === undefined
     ? findFormat(format)
@@ -87,16 +88,19 @@ export class CompiledProperties {
     const key = this.#schemaKey(name)
     const schema = key === undefined ? undefined : this.#schemas.get(key)
     if (key === undefined || schema === undefined) return undefined
+
     let compiled = this.#compiled.get(key)
     if (compiled === undefined) {
       compiled = compileProperty(schema, this.#formats)
       this.#compiled.set(key, compiled)
     }
+
     return compiled
   }
 
   #schemaKey(name: string): string | undefined {
     if (this.#schemas.has(name)) return INDEXED_TEMPLATE.test(name) ? undefined : name
+
     const [, prefix, index] = INDEXED_NAME.exec(name) ?? []
     if (prefix === undefined || Number(index) > (MAX_INDEX[prefix] ?? -1)) return undefined
     return `${prefix}[n]`

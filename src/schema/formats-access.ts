@@ -78,6 +78,7 @@ const poolId: FormatCheck = (value, {version}) => {
   if (version !== '7.4' && value.replace(/\/+$/, '').split('/').length > 3) {
     return `pool name '${value}' nested too deeply (max levels = 3)\n`
   }
+
   const pattern = version === '7.4' ? FLAT_POOL_ID : POOL_ID
   return pattern.test(value) ? undefined : `pool name '${value}' contains invalid characters\n`
 }

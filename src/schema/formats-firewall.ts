@@ -31,12 +31,15 @@ function addressProblem(text: string): string | undefined {
   if (to !== undefined && more.length === 0 && isAddress(from!) && isAddress(to)) {
     return bits(from!) > bits(to) ? `Begin address is greater than End address ${from} - ${to}` : undefined
   }
+
   const [start = '', prefix] = text.split('/')
   const address = completed(start)
   if (!isAddress(address) || (prefix !== undefined && !/^\d+$/.test(prefix))) {
     return `Cannot determine IP version for ${text}`
   }
+
   if (prefix === undefined) return undefined
+
   const all = bits(address)
   if (Number(prefix) > all.length) return `Prefix length ${prefix} is longer than IP address (${all.length})`
   return all.slice(Number(prefix)).includes('1') ? `Invalid prefix ${all}/${prefix}` : undefined
@@ -48,6 +51,7 @@ const ipOrCidr: FormatCheck = (value) => {
   if (network === null || !isAddress(network[1]!)) {
     return 'value does not look like a valid IP address or CIDR network\n'
   }
+
   const problem = addressProblem(withoutHostBits(value))
   return problem === undefined ? undefined : `${problem}\n`
 }
@@ -60,19 +64,25 @@ const addresses: FormatCheck = (value, {version}) => {
   if ((version === '7.4' ? ALIAS_NAME : SCOPED_ALIAS).test(value)) {
     return value.length > MAX_NAME ? 'alias name too long\n' : undefined
   }
+
   if (value === '') return undefined
+
   const items = value.split(',')
   if (items.at(-1) === '') return 'extraneous commas in list\n'
+
   let family: number | undefined
   for (const item of items) {
     const problem = addressProblem(item)
     if (problem !== undefined) return `invalid IP address: ${problem}\n`
+
     const itsFamily = item.includes(':') ? 6 : 4
     if (family !== undefined && family !== itsFamily) {
       return `detected mixed ipv4/ipv6 addresses in address list '${value}'\n`
     }
+
     family = itsFamily
   }
+
   return items.length > 1 && items.some((item) => item.includes('-')) ? "you can't use a range in a list\n" : undefined
 }
 
@@ -81,6 +91,7 @@ const ports =
   (value) => {
     const items = value.split(',')
     if (items.length > 1 && items.at(-1) === '') return 'extraneous commas in list\n'
+
     let numbers = 0
     let hasIcmp = false
     for (const item of items) {
@@ -88,17 +99,22 @@ const ports =
       if (from === undefined) {
         if (isDestination && ICMP_TYPES.has(item)) hasIcmp = true
         else if (!SERVICE_NAMES.has(item) && value !== '') return `invalid port '${item}'\n`
+
         continue
       }
+
       for (const port of [from, to]) {
         if (port === undefined) continue
         if (Number(port) > 65_535) return `invalid port '${port}'\n`
+
         numbers++
       }
+
       if (to !== undefined && Number(from) > Number(to)) {
         return `backwards range '${from}:${to}' not allowed, did you mean '${to}:${from}'?\n`
       }
     }
+
     if (hasIcmp && numbers > 0) return 'ICMP ports not allowed in port range\n'
     return numbers > MAX_PORTS ? 'too many entries in port list (> 15 numbers)\n' : undefined
   }

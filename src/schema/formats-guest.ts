@@ -16,6 +16,7 @@ const bootDevice: FormatCheck = (value) =>
 
 const hotplug: FormatCheck = (value) => {
   if (value === '0' || value === '1') return undefined
+
   const wrong = splitList(value).find((feature) => !/^(?:network|disk|cpu|memory|usb|cloudinit)$/.test(feature))
   return wrong === undefined ? undefined : `invalid hotplug feature '${wrong}'\n`
 }

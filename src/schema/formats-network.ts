@@ -12,10 +12,12 @@ const says =
 function isNetwork(value: string, isAddress: (text: string) => boolean, maximum: number): boolean {
   const network = /^(.+)\/(\d+)$/.exec(value)
   if (network === null || !isAddress(network[1]!)) return false
+
   const length = Number(network[2])
   // Proxmox accepts no prefix shorter than 8 bits.
   return length > 7 && length <= maximum
 }
+
 const isCidr4 = (value: string): boolean => isNetwork(value, isIPv4, 32)
 const isCidr6 = (value: string): boolean => isNetwork(value, isPlainIPv6, 128)
 const isIp = (value: string): boolean => isIPv4(value) || isPlainIPv6(value)
@@ -34,10 +36,12 @@ const dnsName: FormatCheck = matching(DNS_NAME, 'value does not look like a vali
 const vlanIdOrRange: FormatCheck = (value) => {
   const range = /^(\d+)(?:-(\d+))?$/.exec(value)
   if (range === null) return `invalid VLAN configuration '${value}'\n`
+
   const [, first, last] = range
   for (const tag of [first!, last]) {
     if (tag !== undefined && (Number(tag) < 2 || Number(tag) > 4094)) return `invalid VLAN tag '${tag}'\n`
   }
+
   return last !== undefined && Number(first) >= Number(last)
     ? `VLAN range must go from lower to higher tag '${value}'\n`
     : undefined

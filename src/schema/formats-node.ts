@@ -11,6 +11,7 @@ const calendarEvent: FormatCheck = (value) =>
 const commandBatch: FormatCheck = (value) => {
   const commands = jsonOf(value)
   if (commands === undefined) return 'commands param did not contain valid JSON: malformed JSON string\n'
+
   const isLegal =
     Array.isArray(commands) &&
     commands.every((command: unknown) => {

@@ -29,9 +29,11 @@ const pathOr =
 const directoryOverride: FormatCheck = (value, context) => {
   const override = /^([a-z]+)=([^.]*(?:\.?[^.]+)+)$/.exec(value.length > 2048 ? '' : value)
   if (override === null) return `invalid override '${value}'\n`
+
   const [, content, path] = override as unknown as [string, string, string]
   const wrongContent = storageContent(content, context)
   if (wrongContent !== undefined) return wrongContent
+
   const isLegal = path.length < 1023 && path.split('/').every((segment) => segment.length < 255)
   return isLegal ? undefined : `invalid override '${value}'\n`
 }

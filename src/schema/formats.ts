@@ -19,13 +19,16 @@ const BASE_FORMATS: FormatTable = {
 function pairList(id: FormatCheck): FormatCheck {
   const entry = (item: string, context: FormatContext): string | undefined => {
     if (item === '1') return undefined
+
     const pair = /^([^:]+):([^:]+)$/.exec(item)?.slice(1) ?? [item]
     for (const part of pair) {
       const wrong = id(part, context)
       if (wrong !== undefined) return `entry '${item}' contains invalid ID - ${wrong}\n\n`
     }
+
     return undefined
   }
+
   return (value, context) => firstProblem(splitList(value), (item) => entry(item, context))
 }
 
@@ -34,6 +37,7 @@ function firstProblem(items: readonly string[], check: (item: string) => string 
     const problem = check(item)
     if (problem !== undefined) return problem
   }
+
   return undefined
 }
 
@@ -46,11 +50,13 @@ const PAIR_LISTS: FormatTable = {
 export function findFormat(name: string): FormatCheck | undefined {
   const known = BASE_FORMATS[name] ?? PAIR_LISTS[name]
   if (known !== undefined) return known
+
   const derived = /^(.+)-(a?list|opt)$/.exec(name)
   const base = derived === null ? undefined : BASE_FORMATS[derived[1]!]
   if (base === undefined) return undefined
   if (derived![2] === 'opt') {
     return (value, context) => (value === '' || value === '0' ? undefined : base(value, context))
   }
+
   return (value, context) => firstProblem(splitList(value), (item) => base(item, context))
 }

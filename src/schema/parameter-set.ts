@@ -75,6 +75,7 @@ export class ParameterSet {
     if (typeof format !== 'string') return format === undefined ? text : this.#propertyString(format, text)
     if (format === 'mac-addr') return text.toUpperCase()
     if (format.endsWith('-list')) return (UNORDERED.test(format) ? sorted(splitList(text)) : splitList(text)).join(',')
+
     const parts = dictionary(this.schema.formats)[format] ?? CODED_FORMATS[format]
     return parts === undefined ? text : this.#propertyString(parts, text)
   }
@@ -86,6 +87,7 @@ export class ParameterSet {
     for (const {key = defaultKey, value} of splitPropertyString(text)) {
       const {alias = key, keyAlias} = parts[key] ?? {}
       if (keyAlias !== undefined) values.set(keyAlias, key)
+
       values.set(alias, value)
     }
 

@@ -16,6 +16,7 @@ function foldedRange(from: string, to: string): string {
     const high = Math.min(to.charCodeAt(0), last!.charCodeAt(0))
     if (low <= high) folded += `${otherCase(String.fromCharCode(low))}-${otherCase(String.fromCharCode(high))}`
   }
+
   return folded
 }
 
@@ -28,6 +29,7 @@ function copyClass(pattern: string, start: number, ignoreCase: boolean): [text: 
     text += '^'
     index++
   }
+
   for (let first = true; index < pattern.length && (first || pattern[index] !== ']'); first = false) {
     const escaped = pattern[index] === '\\'
     const item = escaped ? pattern.slice(index, index + 2) : pattern[index]!
@@ -35,6 +37,7 @@ function copyClass(pattern: string, start: number, ignoreCase: boolean): [text: 
     // Inside a class JavaScript needs no escape before `[`, and a leading `]` must be escaped.
     text += item === ']' ? String.raw`\]` : item
     if (!ignoreCase || escaped || !/[ -~]/.test(item)) continue
+
     const last = pattern[index + 1]
     if (pattern[index] === '-' && last !== undefined && last !== ']' && last !== '\\') {
       text += `-${last}`
@@ -44,6 +47,7 @@ function copyClass(pattern: string, start: number, ignoreCase: boolean): [text: 
       folded += otherCase(item)
     }
   }
+
   return [`${text}${folded}]`, index + 1]
 }
 
@@ -81,10 +85,12 @@ function translatePerlRegExp(pattern: string): string {
       }
     } else {
       if (char === ')') ignoreCase = flags.pop() ?? false
+
       source += translateCharacter(char, ignoreCase)
       index++
     }
   }
+
   return source
 }
 

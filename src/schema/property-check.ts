@@ -40,8 +40,10 @@ function checkValue(
     if (type !== undefined) {
       addError(errors, path, `type check ('${type}') failed - got ${perlReference(value as object | boolean)}`)
     }
+
     return undefined
   }
+
   const text = String(value)
   const isWrongType =
     (type === 'boolean' && text !== '1' && text !== '0') ||
@@ -54,6 +56,7 @@ function checkValue(
     addError(errors, path, problem)
     return undefined
   }
+
   return type === 'integer' || type === 'number' || type === 'boolean' ? Number(text) : text
 }
 
@@ -68,6 +71,7 @@ function checkArray(
     addError(errors, path, "type check ('array') failed")
     return undefined
   }
+
   const checked: ScalarValue[] = []
   for (const [index, item] of (value as unknown[]).entries()) {
     if (items === undefined) {
@@ -79,6 +83,7 @@ function checkArray(
       if (typeof result === 'string' || typeof result === 'number') checked.push(result)
     }
   }
+
   return checked
 }
 
@@ -94,21 +99,27 @@ function textProblem(
       typeof format === 'function' ? format(text, context) : propertyStringProblem(format, text, path, context)
     if (problem !== undefined) return `invalid format - ${problem}`
   }
+
   if (pattern !== undefined && !pattern.test(text)) return 'value does not match the regex pattern'
+
   const {maxLength, minLength, maximum, minimum} = schema
   if (maxLength !== undefined && text.length > maxLength && [...text].length > maxLength) {
     return `value may only be ${maxLength} characters long`
   }
+
   if (minLength !== undefined && [...text].length < minLength) {
     return `value must be at least ${minLength} characters long`
   }
+
   if ((maximum !== undefined || minimum !== undefined) && NUMBER.test(text)) {
     if (maximum !== undefined && Number(text) > maximum) return `value must have a maximum value of ${maximum}`
     if (minimum !== undefined && Number(text) < minimum) return `value must have a minimum value of ${minimum}`
   }
+
   if (property.enum !== undefined && !property.enum.has(text)) {
     return `value '${text}' does not have a value in the enumeration '${[...property.enum].join(', ')}'`
   }
+
   return undefined
 }
 
@@ -123,23 +134,30 @@ function readParts(properties: CompiledProperties, text: string): Record<string,
       if (bareKey !== undefined || (values[key] ?? '0') !== '0') {
         return `duplicate key in comma-separated list property: ${key}\n`
       }
+
       bareKey = key
       values[key] = part.value
       continue
     }
+
     let {key} = part
     if (key === '' || part.value === '') return 'missing key in comma-separated list property\n'
     if (values[key] !== undefined) return `duplicate key in comma-separated list property: ${key}\n`
+
     const {alias, keyAlias} = properties.get(key)?.schema ?? {}
     if (alias !== undefined) {
       if (keyAlias !== undefined) {
         if (values[keyAlias] !== undefined) return `key alias '${keyAlias}' is already defined\n`
+
         values[keyAlias] = key
       }
+
       key = alias
     }
+
     values[key] = properties.get(key)?.schema.type === 'boolean' ? normalBoolean(part.value) : part.value
   }
+
   return values
 }
 
@@ -151,6 +169,7 @@ function propertyStringProblem(
 ): string | undefined {
   const values = readParts(properties, text)
   if (typeof values === 'string') return values
+
   const errors = newErrors()
   checkObject(properties, values, path, false, errors, context)
   if (hasErrors(errors)) {
@@ -159,6 +178,7 @@ function propertyStringProblem(
       .map((key) => `${key}: ${errors[key]}\n`)
     return `format error\n${lines.join('')}`
   }
+
   const rule = name === undefined ? undefined : PROPERTY_STRING_RULES[name]
   return rule?.(values, properties, context)
 }
@@ -175,6 +195,7 @@ function variantOf(
   values: Readonly<Record<string, unknown>>,
 ): CompiledProperty | undefined {
   if (property.variants === undefined) return property
+
   const instance = values[property.schema['type-property'] ?? '']
   return property.variants.find(({types}) => types.includes(String(instance)))?.property
 }
@@ -198,6 +219,7 @@ export function checkObject(
       addError(errors, prefix + name, MISSING)
     }
   }
+
   const unknown: string[] = []
   const names = Object.keys(values)
   for (const name of names) {
@@ -212,12 +234,14 @@ export function checkObject(
       if (result !== undefined) checked[name] = result
     }
   }
+
   for (const name of names) {
     const requires = properties.get(name)?.schema.requires
     if (requires !== undefined && isAbsent(values[requires])) {
       addError(errors, prefix + requires, requiresText(context.version, prefix + name))
     }
   }
+
   for (const name of unknown) addError(errors, prefix + name, UNKNOWN)
   return checked
 }

@@ -15,6 +15,7 @@ const cpu: PropertyStringRule = ({cputype}, properties, {customCpuModels, versio
   if (cputype.startsWith('custom-')) {
     return customCpuModels?.has(cputype) ? undefined : `Custom cputype '${cputype.slice('custom-'.length)}' not found\n`
   }
+
   const isLevel = version !== '7.4' && CPU_LEVELS.has(cputype)
   const isBuiltIn = isLevel || (properties.get('reported-model')?.enum?.has(cputype) ?? true)
   return isBuiltIn ? undefined : `Built-in cputype '${cputype}' is not defined (missing 'custom-' prefix?)\n`

@@ -122,6 +122,7 @@ function toMethod(
     derived<T>(derive: (method: MethodSchema) => T): T {
       const known = memo.get(derive)
       if (known !== undefined) return known as T
+
       const value = derive(schema)
       memo.set(derive, value)
       return value
@@ -169,19 +170,24 @@ export class Schema {
     for (let index = 0; index < segments.length; index++) {
       const segment = segments[index]!
       if (segment === '') continue
+
       const literal = node.literals.get(segment)
       if (literal !== undefined) {
         node = literal
         continue
       }
+
       const {placeholder} = node
       if (placeholder === undefined) return undefined
+
       const value = placeholder.takesRest ? segments.slice(index).filter(Boolean).join('/') : segment
       if (/\s/.test(value)) return undefined
+
       pathParams[placeholder.name] = value
       ;({node} = placeholder)
       if (placeholder.takesRest) break
     }
+
     const found = node.methods?.get(method)
     return found === undefined ? undefined : {template: node.template, pathParams, method: found}
   }
@@ -191,8 +197,10 @@ export class Schema {
     let node: PathNode | undefined = this.#root
     for (const segment of template.split('/')) {
       if (segment === '') continue
+
       node = segment.startsWith('{') ? node?.placeholder?.node : node?.literals.get(segment)
     }
+
     return node?.methods?.get(method)
   }
 
@@ -210,9 +218,11 @@ export class Schema {
           next = newNode()
           node.literals.set(segment, next)
         }
+
         node = next
       }
     }
+
     node.template = method.template
     ;(node.methods ??= new Map()).set(method.method, method)
     this.#all.push(method)

@@ -41,6 +41,7 @@ function compileParameters({parameters, formats}: MethodSchema): CompiledParamet
     if (choice?.oneOf === undefined || typeProperty === undefined) {
       return {kind: 'properties', properties: new CompiledProperties(common, formats), allowsUnknown: false}
     }
+
     const type = choice['type-property-schema'] ?? {type: 'string'}
     return {
       kind: 'by-type',
@@ -54,6 +55,7 @@ function compileParameters({parameters, formats}: MethodSchema): CompiledParamet
       ),
     }
   }
+
   // If a method declares no properties, Proxmox checks nothing, not even for unknown names.
   if (parameters.properties === undefined) return {kind: 'anything'}
   return {
@@ -84,6 +86,7 @@ function withLists(properties: CompiledProperties, raw: RawParams): RawParams {
       ;(changed ??= {...raw})[name] = value.join(',')
     }
   }
+
   return changed ?? raw
 }
 
@@ -98,6 +101,7 @@ export function validateParameters(
 ): ValidationResult {
   const compiled = method.derived(compileParameters)
   if (compiled.kind === 'anything') return {ok: true, params: raw as Params}
+
   const context = {version: method.version, ...options}
   const errors = newErrors()
   const check = (properties: CompiledProperties, given: RawParams, path = '', allowsUnknown = false) =>

@@ -31,6 +31,7 @@ process.once('message', (order: Order) => {
       const message = error instanceof Error ? error.message : String(error)
       process.stderr.write(`${error instanceof Error ? error.stack : message}\n`)
       if (!process.connected) process.exit(1)
+
       process.send?.({ready: false, message}, () => process.exit(1))
     },
   )

@@ -120,7 +120,9 @@ class RunningSimulator implements Simulator {
     this.resumed = this.world.store.of('meta').has('world')
     this.world.broadcasts.held = options.holdUpdates ?? false
     if (!this.resumed) this.world.restart()
+
     for (const [node, port] of Object.entries(options.ports ?? {})) this.ports.set(node, port)
+
     this.faults = new Faults({
       world: this.world,
       powerOff: (node) => this.powerOff(node),
@@ -159,6 +161,7 @@ class RunningSimulator implements Simulator {
     } else {
       this.load(fixture, this.options.offline)
     }
+
     await this.openServers()
     await this.faults.recover()
   }
@@ -178,6 +181,7 @@ class RunningSimulator implements Simulator {
     for (const server of others) {
       if (!alive.includes(server.node) || server.node === alive[0]) await this.closeServer(server.node)
     }
+
     // the first node's address and certificate stay, even if the node has another name now
     this.servers.delete(main.node)
     const rest = [...this.servers]
@@ -185,6 +189,7 @@ class RunningSimulator implements Simulator {
     main.node = alive[0] ?? main.node
     this.servers.set(main.node, main)
     for (const [node, server] of rest) this.servers.set(node, server)
+
     await this.openServers()
   }
 
@@ -308,6 +313,7 @@ class RunningSimulator implements Simulator {
 
   private present(node: string, certificate: Certificate | undefined): void {
     if (!certificate) return
+
     this.servers.get(node)?.setCertificate(certificate)
     this.world.fingerprints.set(node, certificate.fingerprint)
   }

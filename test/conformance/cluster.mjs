@@ -131,6 +131,7 @@ function namedFiles(steps) {
   for (const {url, form, status, json} of steps) {
     const node = /^\/nodes\/(n\d)\//.exec(url ?? '')?.[1]
     if (status !== 200 || node === undefined || (ended.get(json?.data) ?? 'OK') !== 'OK') continue
+
     for (const value of Object.values(form ?? {})) {
       const [volid, storage, content] = /^([\w-]+):(iso|vztmpl)\/[^,]+/.exec(String(value)) ?? []
       const exists = recordedCluster.volumes.some((volume) => volume.volid === volid && volume.node === node)
@@ -180,6 +181,7 @@ function seedResources(world, steps) {
   const made = new Set(steps.slice(0, steps.indexOf(shown)).map((step) => step.form?.sid))
   for (const entry of shown?.json.data ?? []) {
     if (entry.type !== 'service' || entry.request_state === undefined || made.has(entry.sid)) continue
+
     const listed = steps
       .filter(
         (step) =>
@@ -235,6 +237,7 @@ function seedHistory(world, {steps, began}) {
 /** Removes the HA resources that were deleted on the real cluster without a recorded request. */
 function removeResources(world, step) {
   if (step.url !== '/cluster/ha/status/current' || step.status !== 200) return
+
   for (const {sid, state} of step.json.data) if (state === 'deleting') world.store.of('haResources').delete(sid)
 }
 
@@ -267,6 +270,7 @@ function headersFor(world, {auth, note = ''}) {
   if (!auth && note.includes('wrong token')) {
     return {Authorization: 'PVEAPIToken=root@pam!t1=00000000-0000-0000-0000-000000000000'}
   }
+
   if (!auth && note.includes('without CSRF token')) return {Cookie: headersFor(world, {auth: 'ticket:root@pam'}).Cookie}
   if (!auth) return {}
   if (!auth.startsWith('ticket:')) {
@@ -350,6 +354,7 @@ function shape(value, at, out) {
   } else {
     out.add(`${at}:${kind}`)
   }
+
   return out
 }
 
@@ -408,6 +413,7 @@ async function play(recording, recordings) {
   seedResources(sim.world, steps)
   seedHistory(sim.world, recording)
   for (const node of dead) sim.world.store.of('nodes').update(node, {expired: true})
+
   // The HA managers need several rounds to reach a steady state.
   await sim.advance(HA_SECONDS)
   const course = new Course(sim)
@@ -424,6 +430,7 @@ async function play(recording, recordings) {
     if (step.comment !== undefined) {
       const [, size, race] = /^the next (\d+) requests were sent at the same moment: (.*)/.exec(step.comment) ?? []
       if (race) report.races.set(race, {size: Number(size), runners: []})
+
       await happen(sim, step.comment)
       continue
     }
@@ -466,6 +473,7 @@ async function exchange(sim, step, index, {upids, score, misses, bases, races, c
 
   const race = races.get(step.note?.replace(/ \[\d+\]$/, ''))
   if (race === undefined) return judge({step, index, answer}, {upids, score, misses})
+
   race.runners.push({step, index, answer})
   if (race.runners.length === race.size) settle(race.runners, {upids, score, misses})
 }
@@ -495,6 +503,7 @@ function judge({step, index, answer}, {upids, score, misses}, textOf = texts) {
   if (typeof step.json?.data === 'string' && step.json.data.startsWith('UPID:')) {
     upids.set(step.json.data, answer.json?.data)
   }
+
   score.steps++
   const miss = (level, detail) =>
     misses.push(
@@ -503,8 +512,10 @@ function judge({step, index, answer}, {upids, score, misses}, textOf = texts) {
   if (answer.status !== step.status) {
     return miss('L1', `expected ${step.status} ${step.reason}, got ${answer.status} ${answer.reason}`)
   }
+
   score.L1++
   if (textOf(answer) !== textOf(step)) return miss('L2', `expected ${texts(step)}, got ${texts(answer)}`)
+
   score.L2++
   const [expected, got] = [step, answer].map(({json}) => shape(json?.data, '', new Set()))
   const lacks = [...expected].filter((item) => !got.has(item))
@@ -512,6 +523,7 @@ function judge({step, index, answer}, {upids, score, misses}, textOf = texts) {
   if (lacks.length + extra.length > 0) {
     return miss('L3', `lacks ${lacks.slice(0, 6).join(' ')} | extra ${extra.slice(0, 6).join(' ')}`)
   }
+
   score.L3++
 }
 
@@ -527,6 +539,7 @@ for (const recording of recordings.filter(({file}) => file.includes(options.only
   const {score, misses} = await play(recording, recordings)
   process.stdout.write(row(file.replace('.json', ''), score))
   for (const line of misses.slice(0, Number(options['show-mismatches']))) process.stdout.write(`    ${line}\n`)
+
   for (const key of Object.keys(total)) total[key] += score[key]
 }
 

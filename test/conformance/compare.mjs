@@ -170,6 +170,7 @@ function unmatchedItems(items, others) {
 /** Compares lists as sets unless `ordered` is true, because Proxmox returns most lists in random order. */
 function valueDifferences(expected, got, ordered, at = '') {
   if (canonical(expected) === canonical(got)) return []
+
   const compareKeys = (left, right) =>
     keysOf(left, right).flatMap((key) => valueDifferences(left[key], right[key], ordered, `${at}/${key}`))
   if (isObject(expected) && isObject(got)) return compareKeys(expected, got)
@@ -181,6 +182,7 @@ function valueDifferences(expected, got, ordered, at = '') {
 /** Deletes the values at a path, or replaces them if `replacement` is given. `*` matches any key or index. */
 function prune(node, [segment, ...rest], replacement) {
   if (node === null || typeof node !== 'object') return
+
   const keys = segment === '*' ? Object.keys(node) : [segment].filter((key) => key in node)
   for (const key of keys) {
     if (rest.length > 0) prune(node[key], rest, replacement)
@@ -227,13 +229,17 @@ export function compare({expect, ignore = [], mask = [], ordered = false}, respo
   const check = (level, at, read) => {
     if (canonical(read(expected)) !== canonical(read(got))) add(level, [{at, expected: read(expected), got: read(got)}])
   }
+
   const bothJson = expected.json !== undefined && got.json !== undefined
 
   if (expected.status !== got.status) add(1, [{at: 'status', expected: expected.status, got: got.error ?? got.status}])
+
   for (const [at, read] of Object.entries(MESSAGES)) if (!mask.includes(at)) check(2, at, read)
+
   check(3, 'type', mediaType)
   check(3, 'body', bodyKind)
   if (bothJson) add(3, shapeDifferences(shapeOf([expected.json]), shapeOf([got.json])))
+
   check(4, 'type', ({type = ''}) => type)
   expected = without(expected, mask, '<masked>')
   got = without(got, mask, '<masked>')

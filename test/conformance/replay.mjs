@@ -73,10 +73,12 @@ function substitute(value, variables, {isPath = false} = {}) {
   if (value !== null && typeof value === 'object') {
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, substitute(item, variables)]))
   }
+
   if (typeof value !== 'string') return value
   return value.replaceAll(/\$\{(\w+)([+-]\d+)?(?:\|(\w+))?\}/g, (_, name, offset, filter) => {
     const found = name === 'now' ? Math.floor(Date.now() / 1000) : variables[name]
     if (found === undefined) throw new MissingVariable(`no earlier step captured "${name}"`)
+
     const result = String(offset ? Number(found) + Number(offset) : found)
     if (filter === 'chop') return result.slice(0, -10)
     return filter === 'uri' || (isPath && filter !== 'raw') ? encodeURIComponent(result) : result
@@ -135,6 +137,7 @@ class Session {
     for (const [name, pointer] of Object.entries(step.capture ?? {})) {
       this.#variables[name] = lookup(response.json, pointer)[0] ?? undefined
     }
+
     return response
   }
 
@@ -156,6 +159,7 @@ class Session {
     for (;;) {
       const response = await this.#request(step)
       if (isDone(response) || Date.now() > deadline) return response
+
       await sleep(POLL_MS)
     }
   }
@@ -165,6 +169,7 @@ class Session {
     let path = substitute(template, this.#variables, {isPath: true})
     if (!step.bare) path = `/api2/${step.format ?? 'json'}${path}`
     if (step.query) path += `${path.includes('?') ? '&' : '?'}${encodeForm(step.query)}`
+
     const {type, body} = encodeBody(step)
     const headers = {...(await this.#authHeaders(step)), ...step.headers}
     if (type) headers['Content-Type'] = type
@@ -173,6 +178,7 @@ class Session {
 
   async #authHeaders({auth = this.defaultAuth, method}) {
     if (auth === 'none') return {}
+
     const [, kind, id] = /^(token|ticket):(.+)$/.exec(auth)
     if (kind === 'token') {
       const token = this.state.tokens.find(({tokenid}) => tokenid === id)
@@ -180,6 +186,7 @@ class Session {
     }
 
     if (!this.#logins.has(id)) this.#logins.set(id, await this.#logIn(id))
+
     const {ticket = '', CSRFPreventionToken = ''} = this.#logins.get(id)
     const headers = {Cookie: `PVEAuthCookie=${encodeURIComponent(ticket)}`}
     return ['GET', 'HEAD'].includes(method) ? headers : {...headers, CSRFPreventionToken}
@@ -207,8 +214,10 @@ export async function replay(recording, url, state) {
   for (const [index, step] of recording.steps.entries()) {
     // Pauses kept two backups on the real server out of the same second. The simulator does not need them.
     if (step.pause) continue
+
     const response = await session.run(step).catch((error) => {
       if (error instanceof MissingVariable) return {status: 0, error: error.message}
+
       throw error
     })
     results.push({index, step, ...(step.expect ? compare(step, response) : {level: 4, problems: []})})

@@ -50,6 +50,7 @@ const bin = path.join(ROOT, options.source ? 'bin/dev.mjs' : 'bin/run.js')
 if (!options.source && !existsSync(path.join(ROOT, 'oclif.manifest.json'))) {
   spawnSync(process.execPath, [path.join(ROOT, 'scripts/build/build.mjs')], {stdio: 'inherit'})
 }
+
 const folder = mkdtempSync(path.join(tmpdir(), 'homelab-conformance-'))
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('HOMELAB_'))),
@@ -84,6 +85,7 @@ function printScore(name, results) {
   const cells = [results.filter(isScored).length, ...TARGETS.map(({level}) => percentAt(level, results).toFixed(1))]
   const failedSetups = results.filter(isFailedSetup).length
   if (failedSetups > 0) cells.push(`${failedSetups} setup steps failed`)
+
   printRow(name, cells)
 }
 
@@ -121,9 +123,11 @@ async function replayAll() {
   const allResults = []
   printRow('', ['steps', ...TARGETS.map(({level}) => `L${level} %`)])
   for (const release of new Set(recordings.map(releaseOf))) allResults.push(...(await replayRelease(release)))
+
   printScore('total', allResults)
   for (const {level, percent} of TARGETS) {
     if (percentAt(level, allResults) >= percent) continue
+
     console.error(`conformance: L${level} is below ${percent} %`)
     process.exitCode = 1
   }

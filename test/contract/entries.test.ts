@@ -59,8 +59,10 @@ describe('entries of the configuration', () => {
         .flatMap(([field, {api, choices = []}]) => {
           // The type of a path is no parameter.
           if (api === 'type' && kind.path.includes('{type}')) return []
+
           const described = methods.flatMap((method) => propertiesOf(method)[api] ?? [])
           if (described.length === 0) return [field]
+
           const values = new Set(described.flatMap((property) => property.enum ?? choices))
           return choices.filter((choice) => !values.has(choice)).map((choice) => `${field}=${choice}`)
         })

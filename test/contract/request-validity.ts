@@ -16,8 +16,10 @@ export interface OutgoingRequest {
 export function requestProblems(version: PveVersion, {method, path, params = {}}: OutgoingRequest): string[] {
   const request = `${method} ${path} on ${version}`
   if (path.includes('?')) return [`${request}: the path has a query; pass it as parameters`]
+
   const match = loadSchema(version).match(method, decodeURIComponent(path))
   if (match === undefined) return [`${request}: no such method`]
+
   const merged = mergeParameters(match.pathParams, params)
   const result = merged.ok ? validateParameters(match.method, merged.raw) : merged
   if (result.ok) return []
@@ -28,6 +30,7 @@ export function requestProblems(version: PveVersion, {method, path, params = {}}
 export function mergeParameters(pathParams: Readonly<Record<string, string>>, given: RawParams) {
   const clash = Object.keys(pathParams).find((name) => String(given[name] ?? pathParams[name]) !== pathParams[name])
   if (clash === undefined) return {ok: true, raw: {...given, ...pathParams}} as const
+
   const text = 'duplicate parameter (already defined in URI) with conflicting values!'
   return {ok: false, errors: {[clash]: text} as Readonly<Record<string, string>>} as const
 }

@@ -34,6 +34,7 @@ describe('options of storages', () => {
     for (const type of STORAGE_TYPES) {
       const {changeable, fixed, required, secret, since: first = version} = storageTypeOf(type)!
       if (Number(first) > Number(version)) continue
+
       const known = (option: string) => {
         const since = releaseOf(option)?.since
         return since === undefined || Number(since) <= Number(version)

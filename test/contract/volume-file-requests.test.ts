@@ -54,6 +54,7 @@ describe('requests for files on storages', () => {
         sent.push({path, form})
         return okAsync({data: 'UPID:'})
       }
+
       const source = {sizeBytes: 0, async *pieces() {}}
       new VolumeFileRepository({upload} as never).upload({
         node: 'pve1',
@@ -67,6 +68,7 @@ describe('requests for files on storages', () => {
       const {form, path} = sent[0]!
       const params = {...Object.fromEntries(form.fields), filename: form.filename}
       for (const version of versions) expect(requestProblems(version, {method: 'POST', path, params})).to.deep.equal([])
+
       const order = withChecksum ? ['content', 'checksum-algorithm', 'checksum'] : ['content']
       expect(form.fields.map(([field]) => field)).to.deep.equal(order)
     })

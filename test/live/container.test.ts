@@ -36,6 +36,7 @@ describe(`the life of a container on ${IS_SIMULATED ? 'the simulator' : liveSett
 
   async function cleanUp(): Promise<void> {
     for (const volume of await ownBackups()) await homelab(`backup delete ${volume} --yes`)
+
     for (const name of await ownGuests()) await homelab(`lxc delete ${name} --force --yes`)
   }
 

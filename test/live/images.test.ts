@@ -24,6 +24,7 @@ function chosenImages(): string[] {
   const names = setting === 'all' ? catalog : setting.split(/[\s,]+/).filter(Boolean)
   const unknown = names.find((name) => !catalog.includes(name))
   if (unknown === undefined) return names
+
   throw new Error(`HOMELAB_LIVE_IMAGES: unknown image "${unknown}". Use "all", or some of: ${catalog.join(',')}`)
 }
 
@@ -76,6 +77,7 @@ describe(`cloud images on ${IS_SIMULATED ? 'the simulator' : liveSetting('ENDPOI
 
   afterEach(async () => {
     for (const name of await ownGuests()) await homelab(`vm delete ${name} --force --yes`)
+
     expect(await ownGuests()).to.deep.equal([])
   })
 

@@ -19,6 +19,7 @@ export const IS_SIMULATED = LOGIN.every((name) => liveSetting(name) === undefine
 /** Returns the node that the environment names, or a simulator if it names none. Throws if the login is incomplete. */
 export async function liveTarget(): Promise<LiveTarget> {
   if (IS_SIMULATED) return startCluster({pveVersion: '9.3'})
+
   const missing = REQUIRED.filter((name) => liveSetting(name) === undefined).map((name) => PREFIX + name)
   if (missing.length > 0) throw new Error(`Set ${missing.join(' and ')}. See "Test a real node" in CONTRIBUTING.md.`)
 
@@ -27,5 +28,6 @@ export async function liveTarget(): Promise<LiveTarget> {
     const value = liveSetting(name)
     if (value !== undefined) env[`HOMELAB_${name}`] = value
   }
+
   return {env, stop: async () => {}}
 }

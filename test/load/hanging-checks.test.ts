@@ -84,6 +84,7 @@ describe(`${SERVICES} checks a second beside 20 that hang`, () => {
     child.kill('SIGTERM')
     await once(child, 'exit')
     for (const server of [fine, ...hanging]) server.close()
+
     fine.closeAllConnections()
     folder.remove()
     const counts = [...arrivals.values()].map((times) => times.length)

@@ -41,6 +41,7 @@ describe(`${SERVICES} checks a minute`, () => {
     const rounds = async (most: number): Promise<void> => {
       while (count < most * SERVICES) await new Promise((resolve) => void setTimeout(resolve, 100))
     }
+
     await rounds(1)
     const started = Date.now()
     const before = processorMs(child.pid!)

@@ -10,6 +10,7 @@ const HOSTS = {
   ssh() {
     // -G applies the SSH configuration and prints the result instead of connecting.
     if (args.includes('-G')) return []
+
     const {stdout} = spawnSync(program, ['-G', ...args], {encoding: 'utf8'})
     return [...stdout.matchAll(/^(?:hostname|proxyjump) (.+)$/gm)].map(([, host]) => host)
   },

@@ -21,6 +21,7 @@ process.env.NETWORK_GUARD_NAMESPACE = fs.existsSync(path.dirname(NAMESPACE)) ? f
 // Workers inherit the wrappers of the main process.
 const directories = process.env.PATH.split(path.delimiter).filter((directory) => !directory.includes(PREFIX))
 for (const name of ['ping', 'ssh']) writeWrapper(name)
+
 process.env.PATH = [folder, ...directories].join(path.delimiter)
 require('./preload.cjs')
 // A parallel worker has already preloaded the guard, with the log of the main process.
@@ -40,6 +41,7 @@ function writeWrapper(name) {
 function takeViolation() {
   const attempts = new Set(readFileSync(log, 'utf8').split('\n').filter(Boolean))
   if (attempts.size === 0) return undefined
+
   truncateSync(log)
   const lines = [...attempts].map((attempt) => `  - ${attempt}`)
   return new Error(`Tests may only use loopback. Nothing was sent, but this test tried to:\n${lines.join('\n')}`)

@@ -28,6 +28,7 @@ const hasOwnNamespace = ![SUITE_NAMESPACE, ''].includes(networkNamespace())
 /** @param {string} host a host name or an IP address, with or without brackets */
 function isAllowed(host) {
   if (hasOwnNamespace) return true
+
   const address = host.replace(/^\[|\]$/g, '')
   const family = net.isIP(address)
   return family === 0 ? address.toLowerCase() === 'localhost' : LOOPBACK.check(address, `ipv${family}`)

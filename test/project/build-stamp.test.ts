@@ -27,6 +27,7 @@ describe('the record of a build', () => {
   beforeEach(() => {
     project = new ConfigFolder()
     for (const file of FILES) project.write(file, 'old')
+
     record(inputsOf(project.path))
   })
   afterEach(() => {
@@ -36,6 +37,7 @@ describe('the record of a build', () => {
 
   it('a build stays current if files are only touched, or tests change', () => {
     for (const file of [...FILES, 'test/new.test.ts']) project.write(file, 'old')
+
     expect(isBuilt(project.path)).to.equal(true)
   })
 

@@ -40,9 +40,11 @@ describe('documents', () => {
     const named = rows.flatMap((row) => [...pathsIn('src', row.split('|')[2]), ...pathsIn('test', row.split('|')[3])])
     const exists = (name: string): boolean => {
       if (!name.endsWith('*')) return existsSync(path.join(ROOT, name))
+
       const prefix = path.basename(name).slice(0, -1)
       return readdirSync(path.join(ROOT, path.dirname(name))).some((file) => file.startsWith(prefix))
     }
+
     expect(named).not.to.deep.equal([])
     expect(named.filter((name) => !exists(name))).to.deep.equal([])
   })

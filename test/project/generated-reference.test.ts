@@ -61,6 +61,7 @@ function sectionOf(text: string, anchor: string, variant: string | undefined): s
       .replaceAll(' ', '-')
   const section = text.split(/^## /m).find((candidate) => anchorOf(candidate) === anchor) ?? ''
   if (variant === undefined) return section
+
   const [shared = '', ...subsections] = section.split(/^### /m)
   return shared + (subsections.find((subsection) => subsection.split('\n')[0]!.endsWith(`\`${variant}\``)) ?? '')
 }
@@ -226,6 +227,7 @@ describe('the documented defaults', () => {
       const names = key.split('.')
       let parent = file as Record<string, unknown>
       for (const name of names.slice(0, -1)) parent = [parent[name]].flat()[0] as Record<string, unknown>
+
       parent[names.at(-1)!] = value
     }
 

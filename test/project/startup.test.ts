@@ -149,6 +149,7 @@ describe('start-up', () => {
     for (const {name, version} of sbomOf(metafile, process.cwd()).components) {
       expect(notices).to.contain(`\n${name} ${version} (`)
     }
+
     expect(notices).to.contain('Stephen Dolan').and.contain('K.Kosako').and.not.contain('JavaScriptCore')
     expect(standaloneNotices(notices)).to.contain('Stephen Dolan').and.contain('JavaScriptCore')
   })

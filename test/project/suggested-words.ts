@@ -30,6 +30,7 @@ export function suggestionsInSource(): SourceSuggestion[] {
     if (ts.isArrayLiteralExpression(node)) {
       return combinations([[' '], ...node.elements.flatMap((element) => [wordsOf(element), [' ']])])
     }
+
     if (ts.isTemplateExpression(node)) {
       const spans = node.templateSpans.flatMap(({expression, literal}) => [wordsOf(expression), [literal.text]])
       return combinations([[node.head.text], ...spans])
@@ -39,11 +40,13 @@ export function suggestionsInSource(): SourceSuggestion[] {
     if (declaration && ts.isVariableDeclaration(declaration) && declaration.initializer) {
       return textsOf(declaration.initializer)
     }
+
     const type = checker.getTypeAtLocation(node)
     const types = type.isUnion() ? type.types : [type]
     if (types.length <= MAX_VALUES && types.every((part) => part.isStringLiteral())) {
       return types.map(({value}) => value)
     }
+
     return isList(node) ? [` ${WORDS} `] : [WORD]
   }
 
@@ -62,6 +65,7 @@ export function suggestionsInSource(): SourceSuggestion[] {
   function visit(node: ts.Node): void {
     ts.forEachChild(node, visit)
     if (!ts.isTaggedTemplateExpression(node) || node.tag.getText() !== 'homelab') return
+
     const source = node.getSourceFile()
     const place = `${path.relative('.', source.fileName)}:${source.getLineAndCharacterOfPosition(node.getStart()).line + 1}`
     const commands = textsOf(node.template).flatMap((text) => text.split(/ (?:&&|\|) homelab /))

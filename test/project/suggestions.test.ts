@@ -13,6 +13,7 @@ function startsWith(words: readonly string[], name: readonly string[]): boolean 
 
 function accepts({flags, id}: Command.Loadable, words: readonly string[]): boolean {
   if (!startsWith(words, id.split(':'))) return false
+
   const known = new Set(['--help'])
   for (const flag of Object.values(flags)) {
     known.add(`--${flag.name}`).add(`-${flag.char}`)

@@ -12,6 +12,7 @@ function cpuSeconds() {
   const {system, user} = process.cpuUsage()
   const own = (system + user) / 1e6
   if (!existsSync(STAT)) return own
+
   const fields = readFileSync(STAT, 'utf8').split(') ').at(-1).split(' ')
   const [childUser, childSystem] = fields.slice(13, 15).map(Number)
   return own + (childUser + childSystem) / TICKS_PER_SECOND

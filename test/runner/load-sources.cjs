@@ -97,6 +97,7 @@ function codeOf(file) {
   const kept = keptAt(file, text)
   if (fs.existsSync(kept)) return fs.readFileSync(kept, 'utf8')
   if (!isPrepared) prepare()
+
   const loader = path.extname(file).slice(1)
   return compiled.get(kept) ?? esbuild.transformSync(text, {...OPTIONS, loader, sourcefile: path.basename(file)}).code
 }
@@ -121,6 +122,7 @@ const load = Module._extensions['.js']
 Module._extensions['.js'] = (module, file) => {
   const patch = patches.find((candidate) => candidate.file.test(file))
   if (patch === undefined) return load(module, file)
+
   const text = fs.readFileSync(file, 'utf8')
   module._compile(
     patch.texts.reduce((all, [from, to]) => all.replaceAll(from, to), text),

@@ -13,6 +13,7 @@ module.exports = class extends Spec {
   constructor(runner, options) {
     super(runner, options)
     if (!options.parallel) return
+
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cpu-time-'))
     process.on('exit', () => fs.rmSync(folder, {force: true, recursive: true}))
     this.#log = path.join(folder, 'log')
@@ -21,6 +22,7 @@ module.exports = class extends Spec {
 
   epilogue() {
     if (this.#log !== undefined && fs.existsSync(this.#log)) this.#printCosts()
+
     super.epilogue()
     process.stdout.write(`${this.stats.passes} passed, ${this.stats.failures} failed\n`)
   }

@@ -39,22 +39,27 @@ export async function autopilotKills({
       const {exitCode} = await run(['backup', 'run'], killAfterMs)
       return {wasKilled: exitCode === null, tookMs: performance.now() - started}
     }
+
     let usualMs = (await timed()).tookMs
     for (let round = 1; round <= rounds && broken.length === 0;) {
       const before = {tasks: await tasksOf(cluster), messages: messagesIn(home).length, run: await lastRun(run)}
       const text = `round ${round}, ${random()}`
       const folders = names.filter((name) => name.startsWith('folder'))
       for (const name of folders) fs.writeFileSync(path.join(home, name, 'file'), text)
+
       const {tookMs, wasKilled} = await timed(random() * usualMs)
       if (!wasKilled) usualMs = tookMs
+
       const id = await lastRun(run)
       // The run was killed before it recorded or changed anything.
       if (!wasKilled || id === before.run) continue
+
       for (let attempt = 1; attempt <= 3; attempt++) {
         const resumed = await run(['resume', id, '--json'])
         if (resumed.exitCode !== 0) {
           broken.push(`round ${round}: resume ended with ${resumed.exitCode}: ${resumed.stdout}`)
         }
+
         if (resumed.exitCode === 0) break
       }
 
@@ -112,6 +117,7 @@ async function prepare(cluster: TestCluster, home: string, services: number): Pr
   const guests = Array.from({length: services - FOLDERS}, (_, index) => `guest-${index + 1}`)
   const made = await cluster.run(['proxmox', ...create, '--count', String(guests.length), '--json'])
   if (made.exitCode !== 0) throw new Error(made.stdout)
+
   const file = {
     backup: {storage: 'nas', root: path.join(home, 'backups'), retention: {keep_last: 2}},
     monitoring: {alert_cooldown: '0s'},
@@ -130,6 +136,7 @@ function messagesIn(
 ): {readonly notifications: readonly {readonly id: string; readonly service: string}[]}[] {
   const file = path.join(home, 'messages')
   if (!fs.existsSync(file)) return []
+
   const lines = fs.readFileSync(file, 'utf8').split('\n')
   return lines.filter((line) => line !== '').map((line) => JSON.parse(line))
 }

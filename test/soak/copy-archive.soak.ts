@@ -38,6 +38,7 @@ class Needs {
       try {
         const [, name = '', rest = ''] = /\((.*)\) (.*)/.exec(fs.readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? []
         if (Number(rest.split(' ')[2]) !== group) continue
+
         const [, kib] = /VmHWM:\s+(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
         this.memory.set(name, Math.max(this.memory.get(name) ?? 0, Number(kib ?? 0) / 1024))
         for (const descriptor of fs.readdirSync(`/proc/${pid}/fd`)) {
@@ -118,6 +119,7 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
           Math.floor((change / changes) * (SIZE - PIECE)) * MIB,
         )
       }
+
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {

@@ -31,29 +31,35 @@ const mount = (lab: CopyLab, options: string): (() => void) => {
     fs.renameSync(aside, lab.at('usb'))
   }
 }
+
 /** The files of the only copy on the USB disk whose names end like this. */
 const copied = (lab: CopyLab, end: string): string => {
   const name = fs.readdirSync(lab.at('usb/photos')).find((fileName) => fileName.endsWith(end))
   return lab.at(`usb/photos/${name}`)
 }
+
 const change = (file: string, edit: (data: Buffer) => Buffer): (() => void) => {
   fs.writeFileSync(file, edit(fs.readFileSync(file)))
   return () => {}
 }
+
 const flip = (data: Buffer): Buffer => {
   const at = Math.floor(data.length / 2)
   data[at] = data[at]! ^ 1
   return data
 }
+
 const edit = (lab: CopyLab, file: string, text: string): (() => void) => {
   const before = fs.readFileSync(lab.at(file), 'utf8')
   lab.write(file, text)
   return () => lab.write(file, before)
 }
+
 const refuse = (lab: CopyLab, status: number, code: string): (() => void) => {
   lab.s3.refusal = {status, code}
   return () => (lab.s3.refusal = undefined)
 }
+
 const packOf = (lab: CopyLab): string => [...lab.s3.objects.keys()].find((key) => key.startsWith('data/'))!
 
 const FAULTS: Readonly<Record<string, Fault>> = {
@@ -270,9 +276,11 @@ describe('copies under injected faults', function () {
         repair = () => {}
         undo()
       }
+
       const {now} = lab
       lab.now = () => now() + 1.5 * DAY_MS
       if (fault.needsVerify) await lab.run('backup', 'verify', 'photos', '--from', fault.place)
+
       const status = () => lab.run('status', 'photos')
       const said = JSON.stringify([await status(), await lab.run('backup', 'run'), await status()])
       repair()

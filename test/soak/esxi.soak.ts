@@ -43,6 +43,7 @@ describeAsRoot('a large, sparse ESXi disk', () => {
     for (let part = 0; part < 20; part++) {
       vm.disk().write(Math.floor((part * sizeGib * GIB) / 20 / SECTOR) + 1, randomBytes(3 * sizeGib * MIB))
     }
+
     const original = vm.disk().dataFile
     fs.mkdirSync(lab.at('tmp'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1g', 'tmpfs', lab.at('tmp')])

@@ -33,6 +33,7 @@ describeAsRoot('the container image', () => {
       fs.mkdirSync(path.dirname(docker.at(file)))
       fs.writeFileSync(docker.at(file), text)
     }
+
     fs.chmodSync(docker.folder, 0o755)
     execFileSync('chown', ['-R', '1000:1000', ...['photos', 'config', 'backups'].map((name) => docker.at(name))])
     const limits = [

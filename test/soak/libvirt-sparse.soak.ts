@@ -37,11 +37,13 @@ describeAsRoot('a libvirt VM with a sparse 20 GiB disk', () => {
     host.createDisk(disk, 'login', DISK_BYTES)
     const file = fs.openSync(disk, 'r+')
     for (let index = 1; index <= DATA_MIB; index++) fs.writeSync(file, randomBytes(MIB), 0, MIB, index * 18 * MIB)
+
     fs.closeSync(file)
     host.define(name, {disk})
     host.virsh('start', name)
 
     for (const folder of ['home/.config/homelab', 'tmp']) fs.mkdirSync(host.at(folder), {recursive: true})
+
     // Linux keeps `maxRSS` across fork and exec, so it would report the memory of the test runner if that is larger.
     const record = `require('fs').writeFileSync('${host.at('peak')}', require('fs').readFileSync('/proc/self/status'))`
     fs.writeFileSync(host.at('peak.cjs'), `process.on('exit', () => ${record})`)

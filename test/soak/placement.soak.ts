@@ -9,6 +9,7 @@ describe(`plans over ${CLUSTERS} random clusters (SOAK_SEED=${SEED})`, () => {
   it('placement plans break no rule at any step, and are complete whenever a complete plan exists', () => {
     const faults: string[] = []
     for (let seed = SEED; seed < SEED + CLUSTERS && faults.length < 10; seed++) faults.push(...tryPlans(seed))
+
     expect(faults).to.deep.equal([])
   })
 })

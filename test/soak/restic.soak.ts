@@ -20,6 +20,7 @@ describe('backups with restic', () => {
       let parent: Receipt | undefined
       for (let day = 0; day < 10; day++) {
         if (day > 0) randomBytes(2 * MIB).copy(data, Math.floor(Math.random() * (data.length - 2 * MIB)))
+
         lab.write('data', data)
         const stored = await succeeded(lab.store(await lab.open(repository), lab.tree, parent && {parent}))
         parent = stored.receipt

@@ -17,6 +17,7 @@ describeAsRoot('the applications of an Unraid server', function () {
   before(async () => {
     await lab.start()
     for (const image of ['notes', 'vpn']) docker.publish(image, release(1))
+
     server.write(`${NOTES}/note.txt`, 'buy milk')
     server.write('/mnt/user/appdata/vpn/key', 'a key')
     const hook = {'/opt/unraid/tailscale': '/usr/local/share/docker/tailscale_container_hook'}

@@ -16,11 +16,13 @@ describe("a cluster built by Ansible's Proxmox modules", () => {
   before(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ansible-cluster-'))
     for (const pveVersion of VERSIONS) clusters.set(pveVersion, await startCluster({pveVersion}))
+
     await Promise.all([...clusters.values()].map(({simulator}) => buildWithAnsible(simulator)))
   })
 
   after(async () => {
     for (const cluster of clusters.values()) await cluster.stop()
+
     fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
   })
 

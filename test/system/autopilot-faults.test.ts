@@ -24,6 +24,7 @@ class Lab {
   static async open(backend: string): Promise<Lab> {
     const lab = new Lab(await startCluster(), fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-faults-')))
     for (const name of ['bin', 'photos', 'backups']) fs.mkdirSync(lab.at(name))
+
     fs.writeFileSync(lab.at('photos/cat.jpg'), randomBytes(300_000))
     lab.configure({storage: 'nas', root: lab.at('backups'), backend})
     return lab
@@ -79,6 +80,7 @@ class Lab {
       if (!name.endsWith('.tar.zst') || !fs.existsSync(path.join(folder, name.replace('.tar.zst', '.json')))) {
         return false
       }
+
       return execFileSync('tar', ['-I', 'zstd', '-tf', path.join(folder, name)], {encoding: 'utf8'}).includes('cat.jpg')
     }).length
   }
@@ -105,6 +107,7 @@ function migrateMeanwhile(lab: Lab): void {
   let done = false
   lab.cluster.intercept = (request) => {
     if (done || !isVzdump(request)) return undefined
+
     done = true
     const argv = ['proxmox', 'vm', 'migrate', '100', '--to', 'pve2', '--with-local-disks', '--yes']
     return {holdRequest: async () => void expect((await lab.cluster.run(argv)).exitCode).to.equal(0)}
@@ -273,8 +276,10 @@ for (const [service, faults] of [
           const text = JSON.stringify(faulty.result)
           if (expected === 'ok') expect(faulty.exitCode, text).to.equal(0)
           else expect(faulty.exitCode, text).not.to.equal(0)
+
           expect(text.includes('was backed up, but'), text).to.equal(expected === 'problem')
           if (service === 'photos' && expected === 'ok') expect(lab.readableArchives()).to.equal(2)
+
           await lab.heal()
           repair(lab)
           const again = await run()

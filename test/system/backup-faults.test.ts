@@ -35,10 +35,12 @@ describe('backups with injected faults', () => {
         home.remember(service)
         return (await home.backUp([service])).get('photos')
       }
+
       const state = async (): Promise<unknown> => (await home.status()).get('photos')?.state
       fs.mkdirSync(folder)
       const photos = ['a', 'b', 'c'].map((name) => `${folder}/${name}`)
       for (const photo of photos) fs.writeFileSync(photo, randomBytes(100_000))
+
       await home.open([service], {})
       expect([await backUp(), await state()]).to.deep.equal([[], 'ok'])
       const [largest] = filesOf(home.at('backups/restic/data')).sort(

@@ -110,6 +110,7 @@ describe('backup download and upload through a real SSH server', () => {
       const companions = [`${name}.notes`, `${name}.protected`]
       node.program('bin/mv', `find ${at('backup')} -maxdepth 1 -type f -printf '%f\\n' >${at('before')}; /bin/mv "$@"`)
       for (const file of [...companions, `${name}.tmp`]) fs.symlinkSync(at('attacked'), at('backup', file))
+
       expect(await upload(0)).to.include({changed: true, sha256: sha256(DATA)})
       expect(fs.readFileSync(at('before'), 'utf8').trim().split('\n')).to.have.members(companions)
       expect(files('backup')).to.deep.equal([name, ...companions])

@@ -158,6 +158,7 @@ describeAsRoot('Backups of busy databases', function () {
     const tables = `CREATE TABLE accounts (id int PRIMARY KEY, balance int, filler text);
       CREATE TABLE transfers (amount int); INSERT INTO accounts VALUES ${rows.join(',')};`
     for (const [container, {setup}] of banks) sql(container, setup + tables)
+
     await autopilot('init', '--yes', '--host', 'localhost', '--root', docker.at('backups'))
   })
 

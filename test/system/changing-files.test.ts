@@ -115,6 +115,7 @@ describeAsRoot('Backups of Docker mounts with changing files', function () {
     it(`names the changing files if it may not pause, with the ${backend} backend`, async () => {
       await start(STORE, backend, {auto_pause: false})
       for (let night = 0; night < 2; night++) expect(await backUp()).to.equal(0)
+
       const {findings, warnings = []} = await status()
       expect(warnings.join('\n')).to.include('possibly inconsistent').and.include(at('data/store'))
       expect(JSON.stringify(findings).split('possibly inconsistent')).to.have.length(2)

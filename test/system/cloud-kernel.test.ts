@@ -24,6 +24,7 @@ function deviceArguments(config: Config, slot: string, isCdrom: boolean): string
   }
 
   if (bus !== 'ide') throw new Error(`this test cannot attach ${slot} with ${config['scsihw']}`)
+
   // Each port of q35's AHCI controller has only one unit.
   const port = Math.floor(index / 2)
   const address = config['machine'] === 'q35' ? `ide.${port + (index % 2) * 2}` : `ide.${port},unit=${index % 2}`
@@ -66,6 +67,7 @@ describe("Debian's cloud kernel in real QEMU", function () {
     const hardware = ['-machine', config['machine'] ?? 'pc', '-device', 'pci-bridge,id=pci.3,chassis_nr=3']
     for (const [slot, value] of Object.entries(config)) {
       if (!/^(?:ide|sata|scsi|virtio)\d+$/.test(slot)) continue
+
       const isCloudInit = value.includes('cloudinit')
       const content = Buffer.alloc(4 * 1024 * 1024)
       content.write(`drive=${isCloudInit ? 'cloud-init' : 'disk'}\n`)

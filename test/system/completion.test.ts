@@ -63,6 +63,7 @@ describe('completion in a real shell', () => {
       await session.sees(/[\r\n]scratch\r\n/)
     })
   }
+
   it('completes in zsh after another installer has called compinit too, and a folder is writable for others', async () => {
     const home = path.join(folder, 'home')
     const open = path.join(home, 'open')

@@ -52,10 +52,12 @@ export function containerFolder(): ContainerFolder {
     fs.mkdirSync(path.dirname(file), {recursive: true})
     fs.writeFileSync(file, `#!/bin/sh\n${text}\n`, {mode: 0o755})
   }
+
   const mount = (...args: readonly string[]): void => void execFileSync('mount', args)
   fs.mkdirSync(path.join(folder, 'disk'))
   mount('-t', 'tmpfs', 'tmpfs', path.join(folder, 'disk'))
   for (const name of ['root', 'upper', 'work']) fs.mkdirSync(path.join(folder, 'disk', name))
+
   const layers = `lowerdir=/,upperdir=${folder}/disk/upper,workdir=${folder}/disk/work`
   mount('-t', 'overlay', '-o', layers, 'overlay', root)
   mount('-t', 'proc', 'proc', path.join(root, 'proc'))
@@ -63,15 +65,18 @@ export function containerFolder(): ContainerFolder {
   for (const [name, minor] of Object.entries(devices)) {
     execFileSync('mknod', ['-m', '666', path.join(root, 'dev', name), 'c', '1', minor])
   }
+
   // These folders are private, because other programs write to the real ones concurrently.
   const own = ['root', 'mnt'].map((name) => path.join(root, name))
   for (const ownFolder of own) mount('-t', 'tmpfs', 'tmpfs', ownFolder)
+
   const empty = (): void => {
     const files = own.flatMap((ownFolder) => fs.readdirSync(ownFolder).map((name) => path.join(ownFolder, name)))
     for (const file of [...files, path.join(root, 'usr/local/bin/homelab')]) {
       fs.rmSync(file, {recursive: true, force: true})
     }
   }
+
   write(path.join(root, 'usr/local/sbin/systemctl'), SYSTEMCTL)
   write(path.join(programs, 'ssh'), SSH)
   const kill = path.join(folder, 'kill')
@@ -100,6 +105,7 @@ exec env -i HOME=/root PATH="$PATH" chroot ${root} "$@"`,
       for (const name of ['root/proc', 'root/root', 'root/mnt', 'root', '']) {
         execFileSync('umount', ['-l', path.join(folder, 'disk', name)])
       }
+
       fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
     },
   }

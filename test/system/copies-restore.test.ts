@@ -44,6 +44,7 @@ describe('copies', () => {
       fs.renameSync(lab.at('usb'), lab.at('burnt-too'))
       fs.rmSync(lab.at('ca.pem'))
       for (const {name, text} of kit.files) fs.writeFileSync(path.join(other, name), text, {mode: 0o600})
+
       const onNewComputer = (...argv: string[]) =>
         runCommand(['autopilot', ...argv], {configDir: path.join(other, 'config'), cwd: other, env: {HOME: other}})
       fs.renameSync(lab.at('photos'), lab.at('burnt-photos'))
@@ -60,6 +61,7 @@ describe('copies', () => {
       fs.renameSync(lab.at('burnt-photos'), lab.at('photos'))
       // The recovery moves what was in the old home folder to the new one.
       for (const folder of ['photos', 'restored']) expect(lab.difference(path.join(other, folder))).to.equal('')
+
       fs.rmSync(other, {recursive: true, maxRetries: 10})
     })
   }
@@ -183,6 +185,7 @@ describe('copies', () => {
       lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
       for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
+
       await lab.run('backup', 'run')
       damage(execFileSync('find', [lab.at('main/restic/data'), '-size', '+700k'], {encoding: 'utf8'}).trim())
       execFileSync('cp', ['-a', lab.at('main'), lab.at('damaged')])
@@ -268,6 +271,7 @@ describe('copies', () => {
     await lab.run('backup', 'run')
     shell(`echo today >a; rm b2; echo today >b2; ln -f c d`)
     if (isNewRestic()) shell(`ln -sfn ${other} now`)
+
     expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).exitCode).to.equal(0)
     const found = shell('cat a a2 b b2 c d now/x now/y; stat -c %h a cat.jpg')
     expect(found.replaceAll('\n', ' ')).to.equal('a a b b c d x x 2 2 ')
@@ -342,6 +346,7 @@ describe('copies', () => {
     lab.configure([lab.usb, lab.cloud, {name: 'attic', root: lab.at('attic')}])
     await lab.run('backup', 'run')
     for (const folder of ['main/photos', 'attic/photos']) lab.damage(folder)
+
     const {exitCode, stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('restored'))
     expect([exitCode, lab.difference(lab.at('restored'))], stderr).to.deep.equal([0, ''])
     expect(stderr).to.contain('using the copy in usb')

@@ -76,11 +76,13 @@ describe('copies', () => {
       lab.now = () => now + day * 86_400_000
       return lab.run(...argv)
     }
+
     const states = async () =>
       (await lab.run('backup', 'list')).result.flatMap((backup: {place?: string; state: string}) =>
         backup.place === 'cloud' ? backup.state : [],
       )
     for (const day of [0, 1, 2]) await onDay(day, 'backup', 'run')
+
     const [key, data] = photoPack()
     s3.objects.delete(key)
     await onDay(3.1, 'backup', 'copy')
@@ -132,6 +134,7 @@ describe('copies', () => {
       expect(lab.difference(lab.at(target))).to.equal('')
       return stderr
     }
+
     lab.move('main')
     expect(await restore('from-main')).not.to.contain('using the copy')
     lab.move('usb')
@@ -247,6 +250,7 @@ describe('copies', () => {
     fs.rmSync(lab.at('usb/.homelab-backups'))
     // A link changes the times of its file, which is therefore read again.
     for (const argv of [['status'], ['backup', 'verify'], ['status']]) await lab.run(...argv)
+
     lab.configure([lab.usb])
     expect(await lab.copies()).to.deep.equal({usb: 'missing'})
     const {result} = await lab.run('backup', 'copy')
@@ -274,6 +278,7 @@ describe('copies', () => {
     for (const name of ['one', 'two', 'one', 'two']) {
       expect((await run(name, 'backup', 'run')).results[0]).to.include({ok: true})
     }
+
     for (const [name, ...from] of [['one'], ['two'], ['one', '--from', 'usb'], ['two', '--from', 'usb']] as const) {
       const to = lab.at(`restored-${name}${from.length}`)
       expect(await run(name, 'backup', 'restore', 'app', '--to', to, ...from)).to.include({target: to})
@@ -285,6 +290,7 @@ describe('copies', () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
+
     const [{copies}] = (await lab.run('status')).result
     expect(copies[0]).to.include({state: 'unverified'})
     expect(copies[0].problem).to.contain('usb are unknown: the newest copy is not signed')
@@ -317,6 +323,7 @@ describe('copies', () => {
         lab.now = () => now + day * 86_400_000
         return (await lab.run('backup', ...argv)).result.results[0]
       }
+
       lab.configure([{...lab.usb, retention: {keep_last: 2}}])
       expect(await onDay(0, 'run')).to.deep.include({copies: ['usb']})
       // Two interrupted copies.
@@ -329,6 +336,7 @@ describe('copies', () => {
 
       lab.configure([{...lab.usb, retention: {keep_last: 3}}])
       for (const day of [3, 4]) expect(await onDay(day, 'run')).to.deep.include({copies: ['usb']})
+
       // A fourth copy does not fit, and must not use up the remaining space.
       expect((await onDay(5, 'run')).warnings.join()).to.contain('usb/photos is full')
       expect(fs.readdirSync(lab.at('usb/photos')).filter((name) => name.endsWith('.zst.part'))).to.deep.equal([])
@@ -346,6 +354,7 @@ describe('copies', () => {
       lab.now = () => now + day * 86_400_000
       // How old a copy from the future is cannot be known.
       if (day === 0) expect(await lab.copies()).to.deep.equal({usb: 'unverified'})
+
       expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['usb'])
     }
 
@@ -405,6 +414,7 @@ describe('copies', () => {
       fs.renameSync(lab.at('away'), lab.at(disk))
       return result.results[0]
     }
+
     const made = await without('usb', 'backup', 'run')
     expect([made.ok, made.copies]).to.deep.equal([true, []])
     expect(await without('main', 'backup', 'copy')).to.include({ok: false})
@@ -418,6 +428,7 @@ describe('copies', () => {
       lab.configure([lab.attic])
       expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['attic'])
       for (const name of ['attic.password', 'main', 'state']) fs.rmSync(lab.at(name), {recursive: true, force: true})
+
       const restored = await lab.run('backup', 'restore', 'photos', '--from', 'attic', '--to', lab.at('restored'))
       expect([restored.exitCode, lab.difference(lab.at('restored'))]).to.deep.equal([0, ''])
     } finally {
@@ -443,6 +454,7 @@ describe('copies', () => {
       for (const command of ['status', 'check']) {
         expect((await run(command).catch((error) => error)).stdout).to.match(/main\b.* does not answer/)
       }
+
       // A place for copies holds up no backups either.
       lab.configure([{name: 'nas', root: lab.at('main')}], {root: lab.at('local')})
       const {stdout} = await run('backup', 'run', '--json').catch((error) => error)
@@ -501,6 +513,7 @@ describe('copies', () => {
       })
       return {...done, result: done.json()}
     }
+
     const contents = randomBytes(3_000_000)
     lab.write('contents', contents)
     archives.fill(lab.at('contents'))
@@ -529,6 +542,7 @@ describe('copies', () => {
       const file = {backup: {storage: 'nas', copies}, services: [{name: 'db', type: 'vm'}]}
       lab.write('homelab-autopilot.yaml', JSON.stringify(file))
     }
+
     const options = {configDir: lab.home, env: {...archives.env, HOME: lab.home}}
     const run = async (...argv: string[]) => (await archives.cluster.run([...argv, '--json'], options)).json()
     lab.write('contents', randomBytes(100_000))
@@ -614,6 +628,7 @@ describe('copies', () => {
       const backup = {storage: 'nas', compression: false, copies}
       lab.write('homelab-autopilot.yaml', JSON.stringify({backup, services}))
     }
+
     configure([])
     lab.write('contents', randomBytes(100_000))
     archives.fill(lab.at('contents'), false)
@@ -694,6 +709,7 @@ describe('copies', () => {
       const {run, volume} = await backUpGuest(archives)
       for (const hasSsh of [true, false]) {
         if (!hasSsh) archives.ssh.fail('Permission denied (publickey).')
+
         const restored = await run('backup', 'restore', 'db', '--in-place', '--yes')
         expect(restored.json().source?.volume, restored.stdout).to.equal(volume)
         expect(restored.stderr.includes(`cannot verify the checksum of ${volume}`), restored.stderr).to.equal(!hasSsh)

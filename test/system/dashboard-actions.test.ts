@@ -112,11 +112,13 @@ describe('actions of the dashboard', () => {
     // Each daemon needs its own state folder.
     const second = `${lab.folder.path}/read-only`
     for (const name of [file, 'state']) fs.cpSync(`${lab.folder.path}/${name}`, `${second}/${name}`, {recursive: true})
+
     site = await Site.open(lab.folder.path)
     readOnly = await Site.open(second, '--read-only')
   })
   after(async () => {
     for (const child of children) child.kill('SIGKILL')
+
     await lab.stop()
   })
 
@@ -184,6 +186,7 @@ describe('actions of the dashboard', () => {
       while ((await site.visit('/api/v1/runs')).page.includes('"active":true')) {
         await new Promise((resolve) => void setTimeout(resolve, 50))
       }
+
       expect((await site.visit(path, form)).location, action).to.equal(answers[0]?.location)
     }
   })

@@ -57,6 +57,7 @@ describe('controls of the dashboard', () => {
   after(async () => {
     await browser?.close()
     if (server?.kill('SIGKILL')) await once(server, 'exit')
+
     await cluster?.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
@@ -145,6 +146,7 @@ describe('controls of the dashboard', () => {
         await press(page, value === 'off' ? 'Unmute' : 'Mute')
         return (await api<{muted?: string}>('/services/photos')).muted
       }
+
       expect(Math.round((Date.parse((await muted('2')) ?? '') - Date.now()) / 3_600_000)).to.equal(2)
       expect(await muted('off')).to.equal(undefined)
     })
@@ -156,6 +158,7 @@ describe('controls of the dashboard', () => {
       await page.check('[name=group]')
       // With JavaScript, the table updates while the user types.
       if (!hasScripts) await press(page, 'Search')
+
       await page.waitForSelector('.group >> text=this machine')
       expect(await page.locator('[role=rowheader] a').allTextContents()).to.deep.equal(['photos'])
     })

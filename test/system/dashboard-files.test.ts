@@ -44,6 +44,7 @@ describe('deleted files in the dashboard', () => {
   afterEach(async () => {
     await Promise.all(browser.contexts().map((context) => context.close()))
     if (server?.kill('SIGKILL')) await once(server, 'exit')
+
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
 
@@ -128,6 +129,7 @@ describe('deleted files in the dashboard', () => {
 
   it('the button "Restore the held backup" brings an overwritten album back into a folder', async () => {
     for (const name of ALBUM) fs.writeFileSync(at(name), 'encrypted by ransomware')
+
     run('backup', 'run')
     const page = await open({viewport: DESKTOP})
     await follow(link(page, 'Restore the held backup').first())
@@ -156,7 +158,9 @@ describe('deleted files in the dashboard', () => {
 
   it('restores a selection with a hostile name from an old backup, without JavaScript', async () => {
     for (const name of ['cat.jpg', 'family/blurry.jpg', HOSTILE]) fs.rmSync(at(name))
+
     for (let night = 0; night < 2; night++) run('backup', 'run')
+
     const page = await open({viewport: PHONE, javaScriptEnabled: false})
     await follow(link(page, 'Restore').first())
     expect(await button(page, 'Restore missing files').isDisabled()).to.equal(true)
@@ -169,6 +173,7 @@ describe('deleted files in the dashboard', () => {
     await page.goBack()
     expect(await page.locator('img').count()).to.equal(0)
     for (const name of ['Select <img', 'Select family']) await page.getByLabel(name).check()
+
     await follow(button(page, 'Restore selected'))
     await follow(button(page, 'Show what it does'))
     await confirm(page)
@@ -178,6 +183,7 @@ describe('deleted files in the dashboard', () => {
 
   it('refuses a selection that is forged, changed after its preview, or sent with a view token', async () => {
     for (const name of ['cat.jpg', 'trip']) fs.rmSync(at(name), {recursive: true})
+
     const page = await open({javaScriptEnabled: false})
     const restore = `${page.url()}/do/restore`
     const preview = (file: string) => page.goto(`${restore}?${new URLSearchParams({path0: file})}`)
@@ -190,6 +196,7 @@ describe('deleted files in the dashboard', () => {
     for (const field of await page.locator('form.action :is(input, select)').all()) {
       form[(await field.getAttribute('name'))!] = await field.inputValue()
     }
+
     const {origin} = new URL(restore)
     const post = async (fields: Record<string, string>, headers: Record<string, string> = {}): Promise<number> =>
       (await page.request.post(restore, {form: {...form, ...fields}, headers: {Origin: origin, ...headers}})).status()

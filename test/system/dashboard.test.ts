@@ -103,6 +103,7 @@ describe('dashboard', () => {
     cluster = await startCluster({speed: 100})
     const copies = PLACES.map((name) => ({name, root: path.join(home, name), services: ['photos']}))
     for (const {root} of copies) fs.mkdirSync(root)
+
     const backup = {storage: 'nas', root: path.join(home, 'backups'), copies}
     const file = {timezone: NOON, backup, services: SERVICES}
     const photos = path.join(home, 'photos')
@@ -113,6 +114,7 @@ describe('dashboard', () => {
     const album = path.join(photos, 'deleted-album')
     fs.mkdirSync(album)
     for (let number = 0; number < 12; number++) fs.writeFileSync(path.join(album, `${number}.jpg`), `photo ${number}`)
+
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
     const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
@@ -157,6 +159,7 @@ describe('dashboard', () => {
   after(async () => {
     await browser?.close()
     if (server?.kill('SIGKILL')) await once(server, 'exit')
+
     await cluster?.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
@@ -191,7 +194,9 @@ describe('dashboard', () => {
       if (address === 'backups') {
         expect(await page.locator('.survival th').allTextContents()).to.include.members(['nas', 'pve1'])
       }
+
       if (/^services\/git(\?|$)/.test(address)) await page.waitForSelector('.uplot')
+
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({colorScheme})
         for (const [device, viewport] of Object.entries({desktop: DESKTOP, phone: PHONE})) {
@@ -290,6 +295,7 @@ describe('dashboard', () => {
     for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/']) {
       expect((await get('download', {backup: backup!, path: outside})).ok, outside).to.equal(false)
     }
+
     expect((await get('download', {path: photos})).status, 'a download that needs a choice').to.equal(409)
     // The files are deleted once they were sent.
     await downloadsAreDeleted()
@@ -302,6 +308,7 @@ describe('dashboard', () => {
       const response = await fetch(`${login.origin}/services/photos/download?${query}`, {headers})
       return (await response.arrayBuffer()).byteLength
     }
+
     expect(await download()).to.be.above(0)
     // The first tar fails before any data is sent, and the second one after the response has begun.
     for (const bytes of [0, 2 ** 20]) {

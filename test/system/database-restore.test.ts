@@ -56,6 +56,7 @@ describeAsRoot('restores in place of a database on a host', () => {
 
   afterEach(() => {
     if (fs.existsSync(path.join(data, 'postmaster.pid'))) stop()
+
     lab.remove()
   })
 

@@ -24,6 +24,7 @@ describe('the forced command of a deployed SSH key', () => {
     fs.mkdirSync(path.dirname(at(name)), {recursive: true})
     fs.writeFileSync(at(name), text, {mode: 0o755})
   }
+
   beforeEach(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-gate-'))
   })
@@ -37,6 +38,7 @@ describe('the forced command of a deployed SSH key', () => {
       it(`allows the operations of a configuration with ${scenario.title}, and no others`, async () => {
         lab = await DeployedLab.start({pveVersion: '9.2'})
         for (const name of ['bash', 'pct', 'qm', 'sed']) write(`bin/${name}`, '#!/bin/sh\n')
+
         write('bin/pvesm', `#!/bin/sh\n[ "$1" = extractconfig ] && cat ${at('lxc/100.conf')}\n`)
         lab.gate = (program, words, configOf) => {
           write('gate.pl', program.replace('"configs": "/etc/pve"', `"configs": "${home}"`))
@@ -44,11 +46,13 @@ describe('the forced command of a deployed SSH key', () => {
           for (const vmid of words.join(' ').match(/\b\d{3,4}\b/g) ?? []) {
             if (configOf(Number(vmid)) !== undefined) write(`lxc/${vmid}.conf`, configOf(Number(vmid))!)
           }
+
           const env = {PATH: `${at('bin')}:/usr/bin:/bin`, SSH_ORIGINAL_COMMAND: shellLine(words)}
           const {status, stderr} = spawnSync('perl', [at('gate.pl')], {env, encoding: 'utf8'})
           expect(stderr).not.to.contain('gate.pl')
           return status !== GATE_REFUSAL.exitCode
         }
+
         await playScenario(lab, scenario)
       })
     }
@@ -99,6 +103,7 @@ describe('the forced command of a deployed SSH key', () => {
 
     beforeEach(async () => {
       for (const name of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(name)])
+
       key = parsePublicKey(fs.readFileSync(at('user.pub'), 'utf8').trim())._unsafeUnwrap()
       write('.ssh/authorized_keys', `${key} ${NAMES.comment}\n${OTHERS}`)
       write('bin/pct', '#!/bin/sh\nshift 3; printf "[%s]" "$@"\n')
@@ -108,12 +113,14 @@ describe('the forced command of a deployed SSH key', () => {
       port = await freePort()
       const options = `-F /dev/null -i ${at('user')} -oPort=${port} -oBatchMode=yes -oLogLevel=ERROR -oStrictHostKeyChecking=no -oUserKnownHostsFile=${at('known')}`
       for (const name of ['ssh', 'sftp']) write(`client/${name}`, `#!/bin/sh\nexec /usr/bin/${name} ${options} "$@"\n`)
+
       write(
         'config',
         `Port ${port}\nListenAddress 127.0.0.1\nKexAlgorithms curve25519-sha256\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('.ssh/authorized_keys')}
 StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HOME=${home} PATH=${at('bin')}:/usr/bin:/bin\n`,
       )
       if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})
+
       server = spawn('/usr/sbin/sshd', ['-D', '-e', '-f', at('config')], {stdio: ['ignore', 'ignore', 'pipe']})
       await new Promise((resolve) => server.stderr!.on('data', resolve))
     })
@@ -146,6 +153,7 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       for (const end of ['; id', ' && id', '\nid', ' $(id)', ' >file']) {
         expect(client('ssh', [login, `pct exec 200 -- true${end}`]).status, end).to.equal(GATE_REFUSAL.exitCode)
       }
+
       expect(client('ssh', ['-T', login], 'id').status).to.equal(GATE_REFUSAL.exitCode)
       expect(client('sftp', ['-b', '-', login], 'ls').status).not.to.equal(0)
       expect(client('ssh', ['-W', `127.0.0.1:${port}`, login]).stderr).to.contain('forwarding failed')

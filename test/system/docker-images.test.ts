@@ -142,6 +142,7 @@ describeAsRoot('Docker images', () => {
 
     it('a rebuild for another architecture is not offered again after an update', async () => {
       for (const version of ['1', '2', '3']) publish(`web:${version}`, version)
+
       await publishIndex('1', '2')
       startProject()
       await publishIndex('1', '3')

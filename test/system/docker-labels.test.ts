@@ -138,6 +138,7 @@ describeAsRoot('Docker applications as they were started', () => {
       const read = await succeeded(readProject({path: folder, project}, programs))
       return (await checkRecreatable(read, programs))._unsafeUnwrapErr().message
     }
+
     const change = `web would mount ${folder}/data instead of ${folder}/other at /data`
     expect(await refusal('a')).to.contain(change)
     expect(await refusal('b'))
@@ -155,6 +156,7 @@ describeAsRoot('Docker applications as they were started', () => {
     for (const name of ['files', 'restore']) {
       run(name, '--label=com.docker.compose.project=cloud', '--volume=files:/data')
     }
+
     docker.run('docker', 'stop', 'restore')
     const app = configured({compose: folder})
     await succeeded(app.power('stop'))
@@ -215,6 +217,7 @@ describeAsRoot('Docker applications as they were started', () => {
     try {
       lab.programs = programs
       for (const folder of [volume('vault'), at('keys')]) write(`${folder}/secret`, 'secret')
+
       expect((await succeeded(lab.backUp(app.service))).findings).to.equal(undefined)
     } finally {
       lab.remove()

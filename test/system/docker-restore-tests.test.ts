@@ -140,9 +140,11 @@ describeAsRoot('Docker services', () => {
 
   it('containers and volumes with data that no service covers are listed with their config lines', async () => {
     for (const name of ['covered', 'wiki', 'job', 'manual']) lab.write(`${name}/file`, name)
+
     const create = (name: string) =>
       docker.run('docker', 'create', `--name=${name}`, `--volume=${path.join(lab.source, name)}:/data`, 'box', STAY)
     for (const name of ['covered', 'wiki', 'manual', 'empty']) create(name)
+
     run(`--volume=${path.join(lab.source, 'job')}:/data`, 'box', 'true')
     run('--rm', '--volume=orphan:/data', '--volume=unused:/unused', 'box', 'echo 1 > /data/file')
     const services = [

@@ -95,12 +95,14 @@ describeAsRoot('restores of Docker services in place', () => {
       expect(ended.stdout + ended.stderr).not.to.contain('hunter2')
       return ended.stdout
     }
+
     autopilot('old-state', 'backup', 'run')
     quickenKeys(path.join(lab.root, 'restic'))
 
     deleteContainersAndVolumes()
     docker('image', 'rm', '--force', image)
     for (const name of ['shop', 'uploads', 'settings', 'old-state']) fs.rmSync(lab.at(name), {recursive: true})
+
     daemon.publish('shop', {version: '2', runs: SLEEP, health: 'true'})
     autopilot('new-state', 'backup', 'restore', 'shop', '--in-place', '--yes')
 

@@ -81,6 +81,7 @@ describeAsRoot('Compose projects', () => {
     for (;;) {
       const lines = fs.existsSync(file) ? fs.readFileSync(file, 'utf8').split('\n').slice(0, -1) : []
       if (lines.length >= count) return lines
+
       await sleep(50)
     }
   }
@@ -90,6 +91,7 @@ describeAsRoot('Compose projects', () => {
     const outside = docker.at('outside')
     fs.mkdirSync(outside)
     for (const name of ['photo', 'cache']) fs.writeFileSync(path.join(outside, name), name)
+
     const folder = project('notes', {
       app: {
         image: docker.image('${NAME}'),
@@ -153,6 +155,7 @@ describeAsRoot('Compose projects', () => {
       for (;;) {
         const probed = await updates.probe()
         if (probed.isErr()) return probed.error.message
+
         await sleep(100)
       }
     }
@@ -205,6 +208,7 @@ describeAsRoot('Compose projects', () => {
         sightings = aged.sightings
         return aged.updates
       }
+
       docker.publish('daily', release('2'))
       await check(0)
       docker.publish('daily', release('3'))
@@ -260,6 +264,7 @@ describeAsRoot('Compose projects', () => {
         const id = docker.run('docker', 'ps', '--quiet', '--filter', `label=com.docker.compose.service=${name}`).trim()
         return docker.run('docker', 'inspect', '--format', `{{${what}}}`, id).trim()
       }
+
       const [vpn, other] = [inspect('vpn', '.Id'), inspect('other', '.Id')]
       docker.publish('vpn', release('2'))
       const updates = updater(folder)

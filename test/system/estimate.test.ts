@@ -42,6 +42,7 @@ function text(bytes: number): string {
   for (let length = 0; length < bytes; length += words.at(-1)!.length + 1) {
     words.push(WORDS[Math.floor(WORDS.length * random() ** 2)]!)
   }
+
   return words.join(' ').slice(0, bytes)
 }
 
@@ -50,6 +51,7 @@ function change(folder: string, day: number): void {
   for (let index = 0; index < (day === 0 ? 8 : 1); index++) {
     fs.writeFileSync(path.join(folder, `${day}-${index}.jpg`), randomBytes(1.5 * MIB))
   }
+
   fs.writeFileSync(path.join(folder, 'dump.sql'), text(2 * MIB))
 }
 
@@ -90,6 +92,7 @@ describe('the storage estimate', () => {
       const {results} = await new BackupRuns(autopilot).start([service], options)
       expect(results[0], JSON.stringify(results)).to.include({ok: true})
       if (day === 2) estimated = (await new StorageEstimates(autopilot).estimate(service))._unsafeUnwrap()
+
       now += DAY
     }
 
@@ -109,6 +112,7 @@ describe('the storage estimate', () => {
     const folder = path.join(root, 'ä "source"')
     fs.mkdirSync(folder)
     for (let index = 0; index < 64; index++) fs.writeFileSync(path.join(folder, `${index}\n`), Buffer.alloc(MIB / 4, 1))
+
     fs.mkdirSync(path.join(root, 'bin'))
     // Does what sshd does with the last argument.
     fs.writeFileSync(path.join(root, 'bin/ssh'), '#!/bin/sh\neval "exec sh -c \\"\\${$#}\\""\n', {mode: 0o755})

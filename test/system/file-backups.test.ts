@@ -45,6 +45,7 @@ function makeTree(folder: string): void {
   for (const name of ['-rf', 'new\nline', 'tab\there', 'ünïcode ☃', 'quote\'"`$(id)', ' blank ', '*', 'back\\slash']) {
     fs.writeFileSync(at(name), name)
   }
+
   fs.writeFileSync(Buffer.concat([Buffer.from(at('latin-')), Buffer.from([0xe9])]), 'not UTF-8')
   fs.writeFileSync(at(`long-${'x'.repeat(240)}`), 'long')
   const sparse = fs.openSync(at('sparse'), 'w')
@@ -56,6 +57,7 @@ function makeTree(folder: string): void {
   execFileSync('setfacl', ['-m', 'u:12345:rx,g:54321:r', at('secret')])
   execFileSync('setfattr', ['-n', 'user.comment', '-v', 'a\nb', at('empty')])
   if (process.getuid?.() === 0) fs.chownSync(at('empty'), 1234, 5678)
+
   fs.chmodSync(at('*'), 0o4711)
   fs.utimesSync(at('secret'), 1_000_000_000, 1_000_000_000)
 }
@@ -129,6 +131,7 @@ describe('file backups', () => {
         expect(describeFolder(lab.at('out/trip [1]*'))).to.equal(original)
 
         for (const name of ['year/trip 1', 'year/trip [1]*/-rf']) lab.write(name, 'today')
+
         fs.rmSync(path.join(folder, 'secret'), {recursive: true})
         fs.chmodSync(path.dirname(folder), 0o711)
         const link = fs.lstatSync(path.join(folder, 'dangling'), {bigint: true})
@@ -167,6 +170,7 @@ describe('file backups', () => {
       it('the size, components and machine of a backup are known after the state is lost', async () => {
         const link = lab.at('link')
         for (const name of 'abc') lab.write(name, 'photo')
+
         fs.symlinkSync(lab.source, link)
         usePaths(link)
         expect(await succeeded(lab.backUp())).to.include({sizeBytes: 15})
@@ -182,6 +186,7 @@ describe('file backups', () => {
       it('a symbolic link that leads to another, almost empty disk holds the previous backup', async () => {
         const [link, newDisk] = [lab.at('link'), lab.at('new-disk')]
         for (const name of 'abc') lab.write(name, 'photo')
+
         fs.symlinkSync(lab.source, link)
         usePaths(link)
         const {run} = await succeeded(lab.backUp())
@@ -219,6 +224,7 @@ describe('file backups', () => {
         lab.write(`usb [1]/${backend === 'files' ? 'photos' : 'restic'}/stored`, 'stored')
         lab.write('usb 1/note', 'note')
         if (backend === 'restic') fs.cpSync(lab.root, usb, {recursive: true})
+
         lab.backup = {...lab.backup, root: usb}
         const restored = await succeeded(lab.extract(await backUp()))
         const names = fs.readdirSync(restored, {recursive: true, encoding: 'utf8'}).map((name) => path.basename(name))
@@ -289,6 +295,7 @@ describe('file backups', () => {
         const services = ['a', 'b'].map((name) => ({...lab.service, name}))
         const expired: string[][] = []
         for (const service of services) expired.push([(await succeeded(lab.backUp(service))).backup])
+
         const results = await Promise.all(services.map((service) => succeeded(lab.backUp(service))))
         expect(results.map(({deleted, warnings}) => warnings ?? deleted)).to.deep.equal(expired)
       })
@@ -311,6 +318,7 @@ describe('file backups', () => {
         const backup = await backUp()
         await succeeded(lab.verify())
         for (const file of filesLargerThan(MIB, lab.root)) flipBit(file)
+
         expect((await failed(lab.verify())).kind).to.equal('check-failed')
         await failed(lab.extract(backup))
       })
@@ -374,6 +382,7 @@ describe('file backups', () => {
       fs.rmSync(path.join(lab.source, 'gone'))
       const second = await backUp()
       for (const pack of largePacks()) flipBit(pack)
+
       // Bit rot changes no ctime. Without the record of the last scan, only the daily slice can find it.
       await lab.loseState()
       const slice = Number.parseInt(path.basename(largePacks()[0]!).slice(0, 2), 16) % 28
@@ -400,6 +409,7 @@ describe('file backups', () => {
         const isLock = (name: string): boolean => /^[\da-f]{64}$/.test(name)
         while (!fs.readdirSync(lab.at('backups/restic/locks')).some(isLock)) await systemClock.sleep(20)
         for (const pack of largePacks()) fs.rmSync(pack)
+
         expect((await failed(lab.list())).message).to.contain('`unlock` command')
       } finally {
         other.kill('SIGKILL')
@@ -465,6 +475,7 @@ describe('file backups', () => {
       for (const service of [{...lab.service, pre}, lab.service]) {
         expect(isUnreachableFailure(await failed(lab.backUp(service)))).to.equal(true)
       }
+
       expect(fs.readdirSync(lab.root)).to.deep.equal([])
     })
 
@@ -505,9 +516,11 @@ it('restored files can be read and deleted, whatever their modes', async () => {
   fs.chmodSync(path.join(folder, 'read-only'), 0o500)
   const isRoot = process.geteuid?.() === 0
   if (isRoot) execFileSync('chown', ['-R', '65534', folder])
+
   try {
     // Root may do everything.
     if (isRoot) process.seteuid!(65_534)
+
     const programs = new Programs(process.env)
     await unlockFiles(folder, programs)
     expect(fs.readFileSync(file, 'utf8')).to.equal('a')

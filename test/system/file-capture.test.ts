@@ -44,6 +44,7 @@ describe('capturing the files of a service', () => {
     for (const [name, script] of Object.entries(scripts)) {
       fs.writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, {mode: 0o755})
     }
+
     return new Programs({...process.env, PATH: `${at('bin')}:${process.env['PATH']}`})
   }
 
@@ -85,6 +86,7 @@ describe('capturing the files of a service', () => {
         await setTimeout(200)
         await drain(bytes)
       }
+
       const captured = await capturerOf(fileService([source])).capture(CONTEXT, ({stream}) =>
         stream!.read(drain).andThen(() => stream!.read(lateSink)),
       )
@@ -125,6 +127,7 @@ describe('capturing the files of a service', () => {
         const fullDisk: Sink = async (bytes) => {
           for await (const chunk of bytes) fs.writeFileSync('/dev/full', chunk)
         }
+
         const read = await readInto(fullDisk, fileService([source], host && {host}), stubs({ssh: LOCAL_SSH}))
         expect(read._unsafeUnwrapErr().kind).to.equal('no-capacity')
       })
@@ -137,6 +140,7 @@ describe('capturing the files of a service', () => {
         fs.writeFileSync(at('calls'), '')
         return stubs({ssh: `echo >>${at('calls')}; [ $(wc -l <${at('calls')}) = ${call} ] && exit 255; ${LOCAL_SSH}`})
       }
+
       ;(await readInto(drain, service, failingAt(0)))._unsafeUnwrap()
       const calls = fs.statSync(at('calls')).size
       expect(calls).to.be.within(2, 13)
@@ -172,6 +176,7 @@ describe('capturing the files of a service', () => {
         const found = filesIn(await captureFiles(fileService([source], {exclude: [pattern]})))
         return files.filter((name) => !found.includes(`source/${name}`))
       }
+
       expect(await excludedBy(`${source}/*.log`)).to.deep.equal(['a.log'])
       expect(await excludedBy('*.log')).to.deep.equal(['a.log', 'b/a.log'])
       // The folders above the source do not count.
@@ -270,6 +275,7 @@ describe('capturing the files of a service', () => {
       const [films, old] = [at('disk/films'), at('disk/old')]
       const targets = [films, old, '/usr/bin/env', 'photo', 'nowhere', `${source}/photo`]
       for (const [index, target] of targets.entries()) fs.symlinkSync(target, `${source}/link-${index}`)
+
       const leftOut = async (exclude: readonly string[], others: readonly ServiceSettings[] = []) =>
         namesWith('leftOut', await captureFiles(fileService([source], {exclude}), {others}))
       const others = [fileService([old], {name: 'old'}), fileService([films], {name: 'films', backup: false})]
@@ -350,6 +356,7 @@ describe('capturing the files of a service', () => {
       execFileSync('sqlite3', [at('source/notes.db'), 'create table notes (text)'])
       const twoDaysAgo = Date.now() / 1000 - 2 * 86_400
       for (const leftover of leftovers.slice(0, 2)) fs.utimesSync(leftover, twoDaysAgo, twoDaysAgo)
+
       await captureFiles(fileService([source], {name: 'notes', sqlite: 'notes.db'}))
       expect(leftovers.filter((leftover) => fs.existsSync(leftover))).to.deep.equal(leftovers.slice(1))
     })

@@ -85,6 +85,7 @@ describeAsRoot('recovery after a fire', function () {
     await expectRunningHomelab(recovered)
     const {failures, manual, services} = reportOf(recovery)
     for (const {message, status} of services) expect(status, String(message)).to.be.oneOf(['healthy', 'unchecked'])
+
     expect(failures.map(({message}) => message).join('\n')).to.contain('restored without hostpci0')
     expect(manual.map(({message}) => message).join('\n')).not.to.match(/restored without|is not restored/)
   })
@@ -97,6 +98,7 @@ describeAsRoot('recovery after a fire', function () {
     const text = linesOf(report).join('\n')
     expect(text).not.to.contain('storage nas')
     for (const pattern of Object.values(DIFFERENCES)) expect(text).to.match(pattern)
+
     expect(text)
       .to.contain('user ann@pve: the user needs a new password')
       .and.contain('token ann@pve!scripts: the API token has a new secret')

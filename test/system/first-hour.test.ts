@@ -89,6 +89,7 @@ describe('the first hour', () => {
     ]) {
       await terminal.sees(new RegExp(`${question}[^]*?\\u001B\\[\\d+G`))
       if (question === 'Did it arrive') expect(messages.get(address)).to.contain('test message')
+
       terminal.type(keys + ENTER)
     }
 

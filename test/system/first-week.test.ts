@@ -48,6 +48,7 @@ class Phone {
     for (;;) {
       const alert = this.alerts.find((received) => title.test(received.title))
       if (alert !== undefined) return alert
+
       await once(this.#events, 'alert')
     }
   }
@@ -95,6 +96,7 @@ class User {
 
   async closesTerminals(): Promise<void> {
     for (const terminal of this.#terminals) terminal.type('\u0003')
+
     await Promise.all(this.#terminals.map(({exited}) => exited))
   }
 }
@@ -112,7 +114,9 @@ for (const viewport of [PHONE, DESKTOP]) {
       for (const folder of ['documents', 'photos/trip', 'backups', 'usb']) {
         fs.mkdirSync(path.join(home, folder), {recursive: true})
       }
+
       for (const name of PHOTOS) fs.writeFileSync(path.join(home, 'photos/trip', name), `photo ${name}`)
+
       fs.writeFileSync(path.join(home, 'documents/taxes.txt'), 'paid')
       fs.writeFileSync(path.join(home, 'photos/cat.jpg'), 'purr')
       fs.writeFileSync(path.join(home, 'homelab'), `#!/bin/sh\nexec ${HOMELAB} "$@"\n`, {mode: 0o755})

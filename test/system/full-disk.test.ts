@@ -19,6 +19,7 @@ for (const backend of ['files', 'restic']) {
     beforeEach(() => {
       home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-full-'))
       for (const name of ['disk', 'music', 'photos']) fs.mkdirSync(at(name))
+
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=48m', 'tmpfs', at('disk')])
       if (backend === 'restic') putQuickRepository(at('disk/restic'))
     })
@@ -47,6 +48,7 @@ for (const backend of ['files', 'restic']) {
 
     it("a full disk is freed by deleting another service's expired backups, even without a free byte", async () => {
       for (const sizeMib of [8, 4]) expect(await backUp('music', sizeMib, 2)).to.include({ok: true})
+
       spawnSync('dd', ['if=/dev/zero', `of=${at('disk/filler')}`, 'bs=4k'])
       expect(freeBytes()).to.equal(0)
       const result = await backUp('photos', 6, 1)

@@ -70,6 +70,7 @@ describe('host keys of guests with real OpenSSH', () => {
       server.kill()
       return exited
     }
+
     expect(String(await once(server.stderr, 'data'))).to.include('Server listening')
   }
 
@@ -91,6 +92,7 @@ describe('host keys of guests with real OpenSSH', () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-host-keys-'))
     port = await freePort()
     if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})
+
     generateKey('user')
     // The user's file has the key of an earlier machine.
     setUserHosts(`earlier ${read('user.pub')}`)

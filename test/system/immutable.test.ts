@@ -49,6 +49,7 @@ describe('immutable destinations', () => {
   for (const backend of ['files', 'restic']) {
     it(`stores one snapshot per backup from ${backend} on an append-only server, and deletes none`, async () => {
       if (backend === 'restic') putQuickRepository(lab.at('main'))
+
       const primary = {root: undefined, repository: lab.at('main'), repository_password_file: lab.at('cloud.password')}
       lab.configure([friend()], backend === 'restic' ? primary : {})
       const count = backend === 'files' ? 2 : 1
@@ -138,6 +139,7 @@ describe('immutable destinations', () => {
     for (const folder of ['data', 'index', 'keys', 'snapshots']) {
       s3.objects.set(`${folder}/homelab-probe`, Buffer.from('x'))
     }
+
     lab.configure([{...lab.cloud, immutable: true}])
     await lab.run('backup', 'run')
     const {result} = await lab.run('status', 'photos')

@@ -46,6 +46,7 @@ describe('install.sh @smoke', () => {
       files.set(name, archive)
       sums += `${createHash('sha256').update(archive).digest('hex')}  ${name}\n`
     }
+
     files.set('SHA256SUMS', sums)
   }
 
@@ -87,6 +88,7 @@ describe('install.sh @smoke', () => {
     binary = path.join(folder, 'homelab')
     fs.mkdirSync(programs)
     for (const program of PROGRAMS) fs.symlinkSync(locate(program), path.join(programs, program))
+
     fake('id', 'echo 1000')
     fakeMachine('Linux', 'x86_64')
     publish({[AMD64]: archiveOf('echo homelab/1.2.3 amd64'), [ARM64]: archiveOf('echo homelab/1.2.3 arm64')})
@@ -110,7 +112,9 @@ describe('install.sh @smoke', () => {
   for (const [cpu, architecture] of Object.entries({arm64: 'arm64', x86_64: 'amd64'})) {
     it(`installs and verifies the binary for a Mac with ${cpu}, using only the tools of macOS`, async () => {
       for (const program of ['ldd', 'sha256sum', 'wget', 'xz']) remove(program)
+
       for (const program of ['gzip', 'shasum']) fs.symlinkSync(locate(program), path.join(programs, program))
+
       fakeMachine('Darwin', cpu)
       const archive = `homelab-darwin-${architecture}.gz`
       publish({[archive]: gzipSync(`#!/bin/sh\necho homelab/1.2.3 ${architecture}\n`)})

@@ -114,6 +114,7 @@ describeAsRoot('MariaDB dumps', () => {
   async function withLoaded(folder: string, contents: DumpContents, use: () => void): Promise<void> {
     const loaded = await load(folder, contents)
     if (loaded.isErr()) assert.fail(loaded.error.message)
+
     assert.deepEqual(loaded.value, {tables: contents.tables, warnings: []})
     const shell = shellIn('target', MARIADB_DATA)
     const args = [`--datadir=${MARIADB_DATA}`, '--pid-file=/tmp/server.pid', ...SERVER_OPTIONS]

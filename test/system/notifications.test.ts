@@ -250,6 +250,7 @@ describe('channels', () => {
       socket.on('error', () => {}).write('220 nas\r\n')
       socket.on('data', (line) => {
         if (!String(line).startsWith('DATA')) return socket.write('250 ok\r\n')
+
         socket.write('250-wait\r\n')
         return clock.tick(60_000)
       })
@@ -319,6 +320,7 @@ describe('channels', () => {
       const {port: at} = server.server.address() as AddressInfo
       return channelOf('email', {smtp_host: '127.0.0.1', smtp_port: at, from: 'a@example.org', to: TO, ...more})
     }
+
     const TO = ['me@example.org', 'gone@example.org']
     const login = {smtp_user: 'me', smtp_password: secret('secret-pw')}
 

@@ -117,6 +117,7 @@ describe('the npm package', () => {
       expect(status).to.equal(0)
       return fs.readdirSync(path.join(cache, 'code')).map((name) => fs.statSync(path.join(cache, 'code', name)).ino)
     }
+
     const first = list()
     expect(first).to.not.be.empty
     // Files that V8 does not take are replaced.

@@ -62,6 +62,7 @@ describe('staged files in a backup', () => {
     start()
     const [odd, directory, omitted] = ["-a [1],&\\ '*\nü.sql", 'data', 'server'].map((name) => `${lab.source}/${name}`)
     for (const file of [odd!, `${directory}/old`, `${omitted}/table`, `${lab.source}/other.sql`]) write(file, 'live')
+
     fs.chmodSync(lab.source, 0o710)
     const folder = stage({[DUMP]: 'dump', [odd!]: 'copy', [`${directory}/new.sql`]: 'copy'}, lab.source)
     fs.symlinkSync(`.${folder}/target`, `${folder}${directory}/link`)
@@ -97,6 +98,7 @@ describe('staged files in a backup', () => {
     start()
     const paths = Array.from({length: 600}, (_, index) => `${lab.source}/${'long '.repeat(30)}${index}.db`)
     for (const file of paths) write(file, 'live')
+
     const folder = stage(Object.fromEntries(paths.map((file) => [file, 'copy'])))
     const offered = payload({folder, paths, omitted: []}, {host: {destination: 'nas'}})
     expect(await namesIn(offered.stream!)).to.have.length(601)

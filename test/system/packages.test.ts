@@ -26,7 +26,9 @@ class Packages {
     for (const folder of ['repo', 'lists/partial', 'cache/archives/partial', 'dpkg/updates', 'dpkg/info', 'run']) {
       fs.mkdirSync(this.file(folder), {recursive: true})
     }
+
     for (const file of ['dpkg/status', 'dpkg/available']) fs.writeFileSync(this.file(file), '')
+
     fs.writeFileSync(this.file('sources.list'), `deb [trusted=yes] file:${this.file('repo')} ./\n`)
     fs.writeFileSync(
       this.file('apt.conf'),
@@ -51,6 +53,7 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
     for (const [script, text] of Object.entries(scripts)) {
       fs.writeFileSync(path.join(control, script), `#!/bin/sh\n${text}\n`, {mode: 0o755})
     }
+
     const archive = this.file(`repo/${name}_${version}.deb`)
     execFileSync('dpkg-deb', ['-b', this.file(`build/${name}`), archive], {stdio: 'ignore'})
     const sum = execFileSync('sha256sum', [archive], {encoding: 'utf8'}).split(' ')[0]
@@ -81,6 +84,7 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
       const words = [script, ...args].map((word) => word.replaceAll('/run/homelab', this.file('run/homelab')))
       return ok(await this.sh(words[0]!, words.slice(1)).catch(() => ''))
     }
+
     const clock = Object.assign(new FakeClock(0), {
       sleep: async () => new Promise((resolve) => setTimeout(resolve, 50)),
     })
@@ -173,17 +177,20 @@ sys.stdin.readline()`,
 
   it('an update installs only versions that are old enough, and no package that needs a newer one', async () => {
     for (const name of ['app', 'lib', 'tool', 'helper', 'late']) packages.offer(name, 1)
+
     await packages.install('app', 'lib', 'tool', 'helper', 'late')
     await packages.sh('apt-mark auto helper')
     packages.offer('app', 2, 'Depends: lib (>= 2)')
     packages.offer('lib', 2)
     packages.offer('tool', 2, 'Depends: extra, helper, late')
     for (const name of ['extra', 'helper', 'late']) packages.offer(name, 2)
+
     const {installer} = packages
     const check = async (now: number, sightings: readonly Sighting[]) => {
       const found = (await installer.available())._unsafeUnwrap()
       return (await installer.applyAge(found, {now, sightings, minAgeMs: 10, securityMinAgeMs: 0}))._unsafeUnwrap()
     }
+
     const {sightings} = await check(0, [])
     packages.offer('lib', 3)
     const {updates} = await check(10, sightings)

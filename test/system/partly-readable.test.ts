@@ -42,18 +42,22 @@ for (const [backend, isRemote] of [
       lab.backup = {backend}
       lab.write('cat.jpg', 'cat')
       for (const program of ['tar', 'restic']) lab.wrap(program, `exec ${UNPRIVILEGED} $real "$@"`)
+
       fs.writeFileSync(lab.at('bin/ssh'), '#!/bin/sh\nfor line; do :; done; exec sh -c "$line"\n', {mode: 0o755})
       if (isRemote) lab.service = {...lab.service, host: {destination: 'nas'}}
     })
     afterEach(() => {
       for (const name of ['', ODD_NAME, 'many']) if (fs.existsSync(at(name))) fs.chmodSync(at(name), 0o700)
+
       lab.remove()
     })
 
     it('unreadable paths are problems, the rest is stored, and a restore leaves them in place', async () => {
       for (const name of [`${ODD_NAME}/diary`, 'key']) lab.write(name, 'secret')
+
       await succeeded(backUp())
       for (const name of [ODD_NAME, 'key']) fs.chmodSync(at(name), 0)
+
       const {backup, warnings} = await succeeded(backUp())
       expect(warnings).to.equal(undefined)
       const reported = await problems()
@@ -64,12 +68,14 @@ for (const [backend, isRemote] of [
       expect(fs.readdirSync(lab.source)).to.have.members(['cat.jpg', ODD_NAME, 'key'])
 
       for (const name of [ODD_NAME, 'key']) fs.chmodSync(at(name), 0o700)
+
       expect(await storedFiles((await succeeded(backUp())).backup)).to.include.members([`${ODD_NAME}/diary`, 'key'])
       expect(await problems()).to.deep.equal({})
     })
 
     it('many unreadable files are one problem of their folder, and an unreadable source fails the backup', async () => {
       for (let index = 0; index < 100; index++) lab.write(`many/${index}`, 'x')
+
       fs.chmodSync(at('many'), 0o400)
       await succeeded(backUp())
       const reported = await problems()

@@ -31,6 +31,7 @@ describe('plugins of the autopilot', () => {
     folder = new ConfigFolder()
     fs.cpSync('docs/plugins', at('plugins.d'), {recursive: true})
     for (const [name, script] of Object.entries(BAD)) folder.write(`plugins.d/${name}`, `#!/bin/sh\n${script}\n`, 0o755)
+
     git('init', '--quiet', '--initial-branch=main', at('upstream'))
     commit('works')
     git('clone', '--quiet', at('upstream'), at('app'))
@@ -47,7 +48,9 @@ describe('plugins of the autopilot', () => {
   function commit(...names: string[]): void {
     const inside = ['-C', at('upstream')]
     for (const old of fs.readdirSync(at('upstream'))) if (old !== '.git') fs.rmSync(at(`upstream/${old}`))
+
     for (const name of names) folder.write(`upstream/${name}`, name)
+
     git(...inside, 'add', '--all')
     git(...inside, '-c', 'user.name=a', '-c', 'user.email=a@b', 'commit', '--quiet', `--message=add ${names.join()}`)
   }
@@ -111,6 +114,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     // A restore may go on, and another user may have the other one.
     const others = [`/var/tmp/homelab-restore-${killed}-app`, `/var/tmp/homelab-${killed.slice(0, -4)}zzzz-app`]
     for (const directory of [left, ...others]) fs.mkdirSync(directory)
+
     try {
       fs.writeFileSync(`${left}/database`, '')
       await run('backup', 'run', 'app')
@@ -141,6 +145,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect([result[0].state, result[0].problem]).to.deep.equal(['down', 'plugin zfs: pool: tank; state: DEGRADED'])
     expect(result.map((row: {state: string}) => row.state)).to.deep.equal(Array(5).fill('down'))
     for (const name of Object.keys(BAD)) expect(stderr).to.contain(`cannot send alerts to ${name}: plugin ${name}: `)
+
     expect(sent).to.have.length(2)
     expect(sent[0]).to.match(/^PUT \/_matrix.*%21lab%3Alan.*4 other alerts/)
     expect(sent[1]).to.match(/3 other alerts.*channel hangs: delivery failed/)
@@ -189,6 +194,7 @@ print('{"services": [{"name": "web", "options": {"id": 7}}]}' if request["action
       runCommand(['autopilot', ...words, '--file', at('lab.yaml')], {configDir: at('')})
     expect((await run('init', '--host', 'plugin:incus')).exitCode).to.equal(0)
     for (const action of ['stop', 'start']) expect((await run(action, 'web')).exitCode).to.equal(0)
+
     expect(folder.read('log')).to.equal('services None\nstop 7\nstart 7\n')
   })
 })

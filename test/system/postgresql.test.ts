@@ -126,6 +126,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
 
   after(() => {
     for (const directory of running) run('pg_ctl', ['stop', '-m', 'immediate', '-D', directory])
+
     removeFolder(home)
   })
 
@@ -181,6 +182,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
       const connected = await dumper.connect(declaring(PASSWORD, {user: SUPERUSER}), shellFor(other))
       return connected._unsafeUnwrapErr().message
     }
+
     // A copy of the directory has the lock file of the original.
     assert.match(await refusalWith(lock), /the server is not running/)
     assert.match(await refusalWith(lock.replace(data, other)), /uses another data directory/)
@@ -210,6 +212,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     const target = newFolder()
     const loaded = await dumper.load(folder, contents, shellFor(target))
     if (loaded.isErr()) assert.fail(loaded.error.message)
+
     assert.deepEqual(loaded.value.tables, contents.tables)
     const [unique, foreign, partitioned, ...others] = loaded.value.warnings
     assert.match(unique!, /^database broken: .*not recreated: .*"tag_names"/)

@@ -67,6 +67,7 @@ describe('presets for common services', () => {
         if (answer !== undefined) return answer
       }
     }
+
     const authority = (): string => fs.readFileSync(at('lib/.local/share/caddy/pki/authorities/local/root.crt'), 'utf8')
     expect(await start()).to.equal('hello')
     const before = authority()
@@ -74,6 +75,7 @@ describe('presets for common services', () => {
     await run('run')
     await stop(children.pop()!)
     for (const name of ['etc/Caddyfile', 'lib/.local']) fs.rmSync(at(name), {recursive: true, maxRetries: 10})
+
     await run('restore', 'proxy', '--in-place', '--yes')
     expect(await start()).to.equal('hello')
     expect(authority()).to.equal(before)
@@ -89,6 +91,7 @@ describe('presets for common services', () => {
       writer.stdin.write(`${statements}; select 'done';\n`)
       await new Promise((resolve) => writer.stdout.once('data', resolve))
     }
+
     let writer = spawn('sqlite3', [database])
     children.push(writer)
     await write('pragma journal_mode=wal; create table host (name); insert into host values (1)')

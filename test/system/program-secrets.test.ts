@@ -59,6 +59,7 @@ describe('programs that the autopilot starts', () => {
     fs.mkdirSync(at('log'))
     const all = new Set([...programsInSource(), ...OTHERS])
     for (const name of all) watch(name)
+
     folder.write('plugins.d/own-plugin', fs.readFileSync(at('bin/own-plugin'), 'utf8'), 0o755)
     folder.write('plugins.d/hypervisor', `#!/bin/sh\nown-plugin </dev/null >/dev/null\n${HYPERVISOR}\n`, 0o755)
     folder.write('data/a', 'a')
@@ -113,6 +114,7 @@ describe('programs that the autopilot starts', () => {
       const env = {...SECRETS, PATH: `${at('bin')}:${process.env['PATH']}`}
       return runCommand(['autopilot', ...argv], {configDir: folder.path, env})
     }
+
     for (const compression of ['zstd', 'gzip', 'lz4']) {
       autopilot({compression_algorithm: compression})
       await run('backup', 'run')

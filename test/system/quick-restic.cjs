@@ -26,6 +26,7 @@ ${LAZY_GC} exec '${restic}' "$@"
 if (require.main === module) {
   const {RESTIC_PASSWORD: password, RESTIC_REPOSITORY: repository = ''} = process.env
   if (!password || !path.isAbsolute(repository) || fs.existsSync(path.join(repository, 'config'))) process.exit(1)
+
   // Workers take the sources from the cache without checking all of them first.
   process.env.MOCHA_WORKER_ID = '0'
   require('../runner/load-sources.cjs')

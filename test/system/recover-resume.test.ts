@@ -40,6 +40,7 @@ describe('a recovery that is killed while Proxmox VE restores a guest', function
     rebuilt.onRequest = (request, arrived) => {
       arrivals.push(...arrived)
       if (isKilled || !request.path.includes('vzrestore')) return
+
       isKilled = true
       rebuilt.kill()
     }

@@ -23,6 +23,7 @@ describe('the recovery kit with real OpenSSH', () => {
     for (const line of ['hostname attic.example.org', 'port 2222', 'user ann', 'proxyjump gate']) {
       expect(resolved).to.contain(`${line}\n`)
     }
+
     for (const [repository, words] of [
       ['sftp://bob@nas.example.org:2222//lab', '-p 2222 bob@nas.example.org'],
       ['sftp:bob@nas.example.org:/lab', 'bob@nas.example.org'],

@@ -26,6 +26,7 @@ describe('backups of other hosts', () => {
 
   async function startServer(): Promise<void> {
     for (const key of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+
     port = await freePort()
     const config = [
       ...[`Port ${port}`, 'ListenAddress 127.0.0.1', `HostKey ${at('host')}`, `AuthorizedKeysFile ${at('user.pub')}`],
@@ -35,6 +36,7 @@ describe('backups of other hosts', () => {
     ]
     fs.writeFileSync(at('config'), `${config.join('\n')}\n`)
     if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})
+
     const program = execFileSync('sh', ['-c', 'PATH=$PATH:/usr/sbin; command -v sshd'], {encoding: 'utf8'}).trim()
     server = spawn(program, ['-D', '-f', at('config')], {stdio: 'ignore'})
     const options = `-i ${at('user')} -oStrictHostKeyChecking=no -oUserKnownHostsFile=${at('known')}`
@@ -65,9 +67,11 @@ describe('backups of other hosts', () => {
 
   it('the database of a Proxmox VE node is copied through SQLite', async () => {
     for (const name of ['etc/pve', 'etc/network', 'lib/pve-cluster']) fs.mkdirSync(at(name), {recursive: true})
+
     for (const name of ['etc/pve/user.cfg', 'etc/network/interfaces', 'etc/hosts', 'etc/hostname']) {
       fs.writeFileSync(at(name), name)
     }
+
     const database = at('lib/pve-cluster/config.db')
     execFileSync('sqlite3', [
       database,

@@ -27,6 +27,7 @@ describe("the JSON Schema of resource files in Python's validator", () => {
       const cluster = await startCluster({fixture, pveVersion: '9.2'})
       try {
         if (fixture === demo) await buildWholeCluster(cluster)
+
         const exported = (await cluster.run(['export', '--json'])).json() as object[]
         expect(exported).to.have.length.above(10)
         const mistakes = [

@@ -148,7 +148,9 @@ describe('restic repositories', () => {
     const repository = lab.create('main')
     const at = (name: string): string => path.join(lab.source, name)
     for (const folder of ['a/deep/er', 'a b', 'b/[x]', 'c']) fs.mkdirSync(at(folder), {recursive: true})
+
     for (const file of ['a/1', 'a/deep/er/2', 'a b/3', 'b/[x]/4', 'c/5']) lab.write(file, file)
+
     const changes = {
       nothing: () => {},
       'a deep file grows': () => lab.write('a/deep/er/2', 'longer than before'),
@@ -228,6 +230,7 @@ describe('restic repositories', () => {
     ]) {
       failures.push((await lab.store(await lab.open(repository), payload))._unsafeUnwrapErr().kind)
     }
+
     expect(failures).to.deep.equal(['unreachable', 'unreachable', 'check-failed'])
     expect(JSON.parse(lab.restic(repository, 'snapshots', '--json'))).to.deep.equal([])
   })

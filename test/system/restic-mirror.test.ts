@@ -50,9 +50,11 @@ describe('restic backups through a mirror', () => {
     fetched = []
     const read: FileSet['read'] = (paths, onFile) => {
       if (beforeRead() === 'fail') return errAsync(failure('unreachable', 'the host is offline'))
+
       fetched.push(paths.map((file) => path.relative(lab.source, toText(file))).filter((name) => name !== ''))
       return source.read(paths, onFile)
     }
+
     const payload = {fileSet: {...source, read}, stream: tarStream(packingProgram(selection), programs)}
     const opened = ResultAsync.fromSafePromise(lab.open(repository))
     return opened.andThen((destination) => lab.store(destination, payload, newest && {parent: newest.receipt}))
@@ -155,6 +157,7 @@ describe('restic backups through a mirror', () => {
       fs.utimesSync(path.join(mirror(), lab.source, 'cat.jpg'), 5, 5)
       lutimesSync(...args)
     }
+
     shell('touch -d 2020-01-01 .')
     expect(await backUp()).to.deep.equal(['cat.jpg'])
     await expectRestorable()
@@ -186,6 +189,7 @@ describe('restic backups through a mirror', () => {
 
   it('a source larger than the free space is stored in batches, and continues after an interruption', async () => {
     for (const name of ['dog.jpg', 'eel.jpg']) lab.write(name, randomBytes(400_000))
+
     limitSpace(1_200_000)
     beforeRead = () => (fetched.length === 1 ? 'fail' : undefined)
     expect((await failed(store())).kind).to.equal('unreachable')

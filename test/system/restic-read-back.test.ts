@@ -97,6 +97,7 @@ for (const {minor, program} of resticVersions()) {
         for (let run = 0; run < 2; run++) {
           await succeeded((await lab.open(folder, {readBack})).verify(receipt, 'routine'))
         }
+
         return lab.commands().filter((command) => command.startsWith('check'))
       }
 

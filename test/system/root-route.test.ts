@@ -206,6 +206,7 @@ SESSION=$SESSION PLACE=container TMPDIR=${at('tmp')} exec "$@"`,
     for (const name of ['../attacked', 'a/../../attacked', '..', '-rf', 'a;attack', 'a\nattack']) {
       await run(2, ...upload, `--name=${name}`)
     }
+
     fs.symlinkSync(at('attacked'), at('snippets/hook.sh'))
     await run(0, ...upload, '--name', 'hook.sh')
 

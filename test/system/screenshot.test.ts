@@ -45,6 +45,7 @@ describe('screenshots of real QEMU', () => {
     sinon.restore()
     await cluster.stop()
     if (qemu.kill()) await once(qemu, 'exit')
+
     fs.rmSync(folder, {recursive: true})
   })
 

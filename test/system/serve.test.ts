@@ -91,6 +91,7 @@ describe('autopilot serve', () => {
     const ip = (...args: readonly string[]): void => {
       expect(spawnSync('ip', args).status, `ip ${args.join(' ')}`).to.equal(0)
     }
+
     const address = ['addr', '203.0.113.1/32', 'dev', 'lo'] as const
     const connect = (how: 'add' | 'del'): void => ip('-n', network, address[0], how, ...address.slice(1))
     ip('netns', 'add', network)
@@ -128,6 +129,7 @@ describe('autopilot serve', () => {
     const until = async (count: number): Promise<void> => {
       while (events().length < count) await new Promise((resolve) => void setTimeout(resolve, 100))
     }
+
     try {
       await once(child.stdout!, 'data')
       connect('del')

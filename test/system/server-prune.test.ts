@@ -45,6 +45,7 @@ describe('pruning an append-only repository on its server', function () {
   before(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-server-prune-'))
     for (const name of ['home', 'photos']) fs.mkdirSync(at(name))
+
     putQuickRepository(at('repository'))
     server = await RestServer.start(at('repository'))
     fs.writeFileSync(at('home/password'), QUICK_PASSWORD, {mode: 0o600})

@@ -53,6 +53,7 @@ describe('SQLite databases', () => {
     await once(child.stdout, 'data')
     const next = (): void => void child.stdin.write(`${repeated}\n.print next\n`)
     if (repeated === '') return
+
     child.stdout.on('data', () => setTimeout(next, 2))
     next()
   }

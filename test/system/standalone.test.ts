@@ -31,6 +31,7 @@ describe('the standalone binary', () => {
         stdio: ['ignore', 'ignore', 'inherit'],
       })
     }
+
     fs.copyFileSync(built, path.join(home, 'homelab'))
   })
   after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
@@ -47,6 +48,7 @@ describe('the standalone binary', () => {
       expect(status, `${argv.join(' ')}: ${stderr}${stdout}`).to.equal(0)
       return stdout
     }
+
     run('simulator', 'start', '--speed', 'instant')
     try {
       run('vm', 'create', 'web', 'ubuntu-22.04')
@@ -98,18 +100,22 @@ describe('the standalone binary', () => {
       const [stdout, stderr] = await said
       return {status, signal, stdout, stderr}
     }
+
     const run = async (...argv: readonly string[]): Promise<string> => {
       const {status, stderr, stdout} = await start(...argv)
       expect(status, `${argv.join(' ')}: ${stderr}${stdout}`).to.equal(0)
       return stdout
     }
+
     const left = async (): Promise<string[]> => {
       const found: string[] = []
       for (const kind of ['lxc', 'token', 'user', 'group', 'role', 'pool']) {
         found.push((await run(kind, 'list', '--jq', 'map(select(tostring | test("autopilot"; "i"))) | length')).trim())
       }
+
       return found
     }
+
     const file = path.join(home, 'deployed.yaml')
     const settings = `# our lab
 backup: {storage: nas}
@@ -141,16 +147,19 @@ services:
       cluster.intercept = ({method, path: target}) => {
         // Validation in the container tries SSH, which the simulator answers.
         if (method === 'GET' || target.startsWith('/simulator/')) return undefined
+
         requests.push(steady(`${method} ${target}`))
         if (requests.length === deadly) child.kill('SIGKILL')
         return undefined
       }
+
       let ended
       do {
         requests.length = 0
         deadly += STEP
         ended = await start(...deploy)
       } while (ended.signal === 'SIGKILL')
+
       deadly = 0
       expect((await left()).slice(0, 4)).to.deep.equal(['1', '1', '1', '1'])
       await run(...remove)
@@ -163,6 +172,7 @@ services:
         container.killAt(calls)
         last = await start(...deploy)
       } while (last.signal === 'SIGKILL')
+
       const commands = container.commands()
       container.killAt(0)
       expect(calls).to.be.greaterThan(10)

@@ -22,6 +22,7 @@ describe('top', () => {
 
   afterEach(async function () {
     if (this.currentTest?.state === 'failed') process.stdout.write(`${(await session.screen()).text}\n`)
+
     await session.end()
     await cluster.stop()
     fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})

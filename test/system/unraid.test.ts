@@ -143,6 +143,7 @@ describeAsRoot('an Unraid server', function () {
         'overwrite a data disk',
       )
     }
+
     await lab.homelab('backup restore tower --in-place --yes --path /boot/config/domain.cfg')
     expect(server.read('/boot/config/domain.cfg')).to.contain('SERVICE')
     expect(server.read('/boot/config/super.dat')).to.equal('newer assignments')

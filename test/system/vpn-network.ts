@@ -75,6 +75,7 @@ export class VpnNetwork {
 
   async stop(): Promise<void> {
     for (const cleanup of this.#cleanups.toReversed()) await cleanup()
+
     fs.rmSync(this.folder, {recursive: true, maxRetries: 10})
   }
 
@@ -82,6 +83,7 @@ export class VpnNetwork {
     this.ip('node', `link add name ${machine} up type veth peer name eth0 netns ${namespaceOf(machine)}`)
     this.ip('node', `addr add ${nodeAddress}/24 dev ${machine}`)
     for (const address of addresses) this.ip(machine, `addr add ${address}/24 dev eth0`)
+
     this.ip(machine, 'link set eth0 up')
   }
 
@@ -92,6 +94,7 @@ export class VpnNetwork {
       server.kill()
       return exited
     }
+
     this.#cleanups.push(stop)
     expect(String(await once(server.stderr, 'data'))).to.include('listening')
     return stop

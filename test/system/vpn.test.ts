@@ -108,6 +108,7 @@ describe('SSH over a VPN that reaches only one node', () => {
     for (const line of ['vm ssh web', 'vm wait web --for tcp:22']) {
       expect(await run(`${line} --timeout 1s`, 124)).to.include('refuses connections')
     }
+
     await startGuestSshd()
     await run('vm wait web --for tcp:22')
     await run('vm ssh web --no-jump --no-wait', 255)

@@ -115,6 +115,7 @@ describe('interactive prompts', () => {
 
   afterEach(async function () {
     if (this.currentTest?.state === 'failed') process.stdout.write(`${(await session.screen()).text}\n`)
+
     await session.end()
   })
 

@@ -44,6 +44,7 @@ function expectLinear(work: Work, length = LENGTH): void {
   const shortMs = Math.min(...Array.from({length: SAMPLES}, () => cpuMs(work, length / FACTOR)))
   let growth = Infinity
   for (let sample = 0; sample < SAMPLES && growth > MAX_GROWTH; sample++) growth = cpuMs(work, length) / shortMs
+
   expect(growth, 'growth of the CPU time').to.be.at.most(MAX_GROWTH)
 }
 
@@ -80,6 +81,7 @@ describe('hostile text', () => {
       for (const text of ['shutdown', 'VM is locked (', "failed to open file '"]) {
         expect(classifyError(many(text))).to.equal(undefined)
       }
+
       const forbidden = new RequestError(
         {kind: 'status', status: 403, reason: '', text: many('(/', 2)},
         {method: 'get', path: '/nodes'},

@@ -18,6 +18,7 @@ describe('the reference', () => {
     for (const part of ['chunks', 'cli', 'commands']) {
       fs.symlinkSync(path.join(root, 'dist', part), path.join(folder, part))
     }
+
     const command = {
       aliases: [],
       args: {name: {description: '.TH "a\\fBb"', name: 'name'}},

@@ -37,6 +37,7 @@ describe('the program on Windows, under Wine', () => {
     // Wine passes on variables that Windows does not have, such as SHELL.
     const child = spawn('env', ['-i', ...variables, ...command], {cwd, stdio})
     for (const descriptor of stdio) fs.closeSync(descriptor)
+
     await once(child, 'close')
     return {
       status: child.exitCode,
@@ -73,6 +74,7 @@ describe('the program on Windows, under Wine', () => {
 
   after(async () => {
     for (const option of ['--kill', '--wait']) await run(['wineserver', option], '', home)
+
     await cluster.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })

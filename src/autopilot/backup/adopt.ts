@@ -26,6 +26,7 @@ export function adoptDestination(
       const destination = yield* drivers.destination(target)
       if (destination.adopt === undefined) continue
       if (adoptable.length === 0) yield* destination.adopt()
+
       adoptable.push(target)
     }
 

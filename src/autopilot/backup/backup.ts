@@ -136,6 +136,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
 
   protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {
     if (result.isErr()) return {event: 'backup_failed', failure: result.error}
+
     const {leftOut = [], sizeBytes, warnings = []} = result.value
     const lines = [
       `backed up: ${formatSize(sizeBytes)}`,
@@ -187,6 +188,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const stopWarning = await autopilot.drivers.source(service).startLeftStopped?.(obstacle)
     return safeTry(async function* () {
       if (unfinished !== undefined && !force) return err(unfinishedRestoreFailure(service.name, unfinished))
+
       state.closeRestores(service.name, run)
       await scanBeforeBackup(autopilot, target, batch)
 
@@ -312,6 +314,7 @@ async function scanBeforeBackup(
 ): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch, isNamed: true})
   if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
+
   const unknown = copyTargets(autopilot.settings, [target.service]).filter(
     (copy) => autopilot.catalog.scan(copy) === undefined,
   )

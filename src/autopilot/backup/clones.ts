@@ -27,6 +27,7 @@ export function isFromClone({computer, run, time}: Receipt, known: readonly Rece
 export function reportClone(autopilot: Autopilot, computer: string): void {
   const {state, timing} = autopilot
   if (IS_REPORTED.get(state, computer)) return
+
   IS_REPORTED.set(state, computer, true)
   const draft = {
     code: 'installation-cloned',

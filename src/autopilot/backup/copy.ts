@@ -77,6 +77,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const withCopies = results.map((result) => {
       const own = copied.filter(({target}) => target.startsWith(`${result.target}@`))
       if (!result.ok || own.length === 0) return result
+
       const copies = own.filter((copy) => copy.ok).map(({value}) => value.place)
       const copyWarnings = own.flatMap((copy) =>
         copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
@@ -107,15 +108,19 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       const {isSynced, schedule} = target.destination
       const primary = primaryTarget(settings, target.service)
       if (catalog.owningJob(target) !== undefined || catalog.owningJob(primary)?.isRunning) return false
+
       const backup = backupToCopy(autopilot, primary)
       const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'ok')
       if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
+
       const last = state.lastStep(target.name, 'copy')
       if (last?.startedAt === undefined) return true
+
       // If the last copy failed because of damage, wait a day before retrying. Each attempt verifies the data again,
       // which can mean downloading an entire cloud repository.
       const isCostly = pauseMs > 0 && last.result?.kind === 'check-failed'
       if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
+
       const next =
         schedule === undefined ? undefined : nextScheduled(schedule, last.startedAt / 1000, settings.timeZone)
       return next === undefined || next * 1000 <= now
@@ -162,6 +167,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
    */
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
+
     const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
     const isReported = findings.some(({code}) => code === 'replica-damaged')
     return isReported ? undefined : {event: 'backup_failed', failure: result.error}
@@ -218,6 +224,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
         `${destination.name} gets its copies from a sync job on its backup server, not from the autopilot`,
       )
     }
+
     const last = autopilot.state.lastStep(name, 'copy', run)
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
 
@@ -292,6 +299,7 @@ function copyNewest(
   return scanTarget(autopilot, primary, {isNamed: true}).andThen(() => {
     const original = backupToCopy(autopilot, primary)
     if (original !== undefined) return ensureCopy(autopilot, target, original, options)
+
     const hint = prose`To make a backup: ${homelab`autopilot backup run ${name}`}`
     return fail('not-found', `no verified backup of ${name} found`, {hint})
   })
@@ -316,11 +324,13 @@ function ensureCopy(
     if (ofBackup().some((replica) => assess(replica).condition === 'ok')) {
       yield* scrubTarget(autopilot, target, destination)
     }
+
     const present = ofBackup()
     const existing = present.find((replica) => isUsable(assess(replica))) ?? present[0]
     if (existing !== undefined) {
       const {receipt} = existing
       if (assess(existing).condition === 'ok') return ok({receipt, isNew: false})
+
       const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
       if (damage === undefined) return ok({receipt, isNew: true})
     }

@@ -81,6 +81,7 @@ export function findingAlert(
   const {explanations, hasCommand, step} = alertAdvice(finding.advice)
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
+
   const lines: Prose[] = [...messages, ...explanations]
   const ids = more.length === 0 ? `finding ${id}` : `finding ${id} and ${more.length} more`
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
@@ -90,9 +91,11 @@ export function findingAlert(
   } else if (hasCommand && canAcknowledge(finding)) {
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   }
+
   if (canAcknowledge(finding) && finding.ignore !== undefined) {
     lines.push(nextStep('If this happens regularly', homelab`autopilot ignore ${id}`))
   }
+
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand
@@ -119,6 +122,7 @@ function possibleOutages(
   if (code === 'guest-disk-full') return {}
   if (code === 'export-failed') return {outage: monitored('api').name, needsNightlyRun: true}
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
+
   const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
   return causeOfStep(autopilot, step)
 }

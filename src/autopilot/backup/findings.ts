@@ -40,10 +40,13 @@ export function applyFindings(
   isFixed: FixTest = () => true,
 ): void {
   if (current.length + opened.length + resolved.length === 0) return
+
   const {catalog, state} = autopilot
   state.transaction(() => {
     for (const finding of current) catalog.saveFinding(finding)
+
     for (const finding of resolved) catalog.forgetFinding(finding)
+
     const outbox = autopilot.part(Outbox)
     const open = catalog.openFindings()
     for (const finding of open.filter((candidate) => isConsequence(candidate, open))) {
@@ -56,6 +59,7 @@ export function applyFindings(
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
     const news = opened.filter((finding) => !finding.isRepeat && !isKnown(finding) && !isConsequence(finding, open))
     for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
+
     for (const finding of resolved) {
       const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
@@ -82,6 +86,7 @@ function isSuccessor(next: StoredFinding, ended: StoredFinding): boolean {
 
 function isIntended({settings}: Autopilot, {ignore, service}: StoredFinding): boolean {
   if (ignore === undefined) return false
+
   const {notBackedUp = [], volatile = []} = settings.services.find(({name}) => name === service) ?? {}
   if (notBackedUp.includes(ignore.subject)) return true
   return ignore.setting === 'volatile' && volatile.some((folder) => `${ignore.subject}/`.startsWith(`${folder}/`))
@@ -149,6 +154,7 @@ export function reviewAll(autopilot: Autopilot): void {
   state.transaction(() => {
     const targets = settings.services.flatMap((service) => targetsOf(settings, service))
     for (const target of targets) review(autopilot, target, () => true)
+
     reviewDisks(autopilot)
   })
 }
@@ -186,6 +192,7 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void 
     const targets = service === undefined ? [] : targetsOf(settings, service)
     const target = targets.find((candidate) => scopeOf(candidate, []).destination === finding.destination)
     if (target === undefined) return
+
     for (const replica of catalog.replicas(target)) {
       const {condition} = assess(replica)
       if (condition === 'missing' && finding.code === 'history-deleted') catalog.forget(target, replica.receipt.id)
@@ -256,6 +263,7 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
   // The audit judges the runs of Proxmox jobs.
   if (destination.isPrimary && !makesBackups(autopilot, service)) return []
   if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
+
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
   // Swapping in an empty backup disk must not resolve an "overdue backup" alert. Keep the alert open until the disk has
@@ -327,17 +335,20 @@ function reviewDisks(autopilot: Autopilot): void {
   const disks = new Map([[fs.statSync('/').dev, 'the system disk']])
   const primary = devices.get('')
   if (primary !== undefined) disks.set(primary, 'the same disk as the backups')
+
   for (const {name} of settings.copies) {
     const scope: FindingScope = {service: ALL_SERVICES, destination: name, codes: ['shared-disk']}
     const device = devices.get(name)
     if (device === undefined) {
       // A destination that was listed without a device is on a server.
       if (!unseen.has(name)) reportFindings(autopilot, scope, [])
+
       continue
     }
 
     const sharedDisk = disks.get(device)
     if (sharedDisk === undefined) disks.set(device, `the same disk as ${name}`)
+
     const draft: FindingDraft = {
       code: 'shared-disk',
       subject: '',
@@ -368,6 +379,7 @@ export function repairHint(target: BackupTarget): Prose | undefined {
   const {backup, isImmutable, isPrimary, name} = target.destination
   const address = repositoryAddress(backup)
   if (address === undefined) return undefined
+
   const where = isImmutable
     ? `${name} is immutable, so repair it on the backup server`
     : `Repair ${withoutLogin(address)}, unless you already have`

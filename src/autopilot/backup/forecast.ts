@@ -123,8 +123,10 @@ async function forecastDestination(
 ): Promise<DestinationForecast | undefined> {
   const [first] = targets
   if (first === undefined) return undefined
+
   const {backup, isPrimary, name} = first.destination
   if ((backup.root ?? backup.repository) === undefined) return undefined
+
   const driver = await autopilot.drivers.destination(first).unwrapOr(undefined)
   const {folder, isPooled: deduplicates} = driver ?? {}
   if (folder === undefined && deduplicates === undefined) return undefined
@@ -172,6 +174,7 @@ async function forecastDestination(
   const isConnected = scans.every(({failure}) => failure === undefined) && (isPrimary || scans.length > 0)
   const free = isConnected ? await freeSpace(folder) : undefined
   if (free === undefined) return forecast
+
   const availableBytes = free + sum.used
   const missingBytes = neededBytes - availableBytes
   return {...forecast, space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}}
@@ -180,6 +183,7 @@ async function forecastDestination(
 /** Returns the free bytes on the disk of a folder that may not exist yet; undefined if the disk does not respond. */
 export async function freeSpace(folder: string): Promise<number | undefined> {
   if (!(await isFolderResponsive(folder))) return undefined
+
   const parent = path.dirname(folder)
   return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent)
 }
@@ -190,6 +194,7 @@ export async function freeSpace(folder: string): Promise<number | undefined> {
 export function spaceWarning(forecast: DestinationForecast): FindingDraft | undefined {
   const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
   if (space?.missingBytes === undefined) return undefined
+
   const backupsOrCopies = destination === PRIMARY ? 'backups' : 'copies'
   const sizes = `the retention policy needs about ${formatSize(neededBytes)}, but only ${formatSize(space.availableBytes)} are available`
   const freeSpaceHint = `Keep fewer ${backupsOrCopies} or use a larger disk`
@@ -229,12 +234,14 @@ function downloadLine({destination, download, unknown}: DestinationForecast): Pr
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({code}) => code === 'low-space')
   if (autopilot.signal.aborted || (!hasFirstBackup && recorded.length === 0)) return []
+
   const forecasts = await forecastDestinations(autopilot)
   for (const forecast of forecasts) {
     const destination = forecast.destination === PRIMARY ? undefined : forecast.destination
     const isDue = hasFirstBackup || recorded.some((finding) => finding.destination === destination)
     const isOffline = forecast.space === undefined && forecast.download === undefined
     if (!isDue || isOffline) continue
+
     const scope: FindingScope = {service: ALL_SERVICES, codes: ['low-space'], ...defined({destination})}
     const lack = spaceWarning(forecast)
     reportFindings(autopilot, scope, lack === undefined ? [] : [lack])

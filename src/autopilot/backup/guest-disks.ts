@@ -43,9 +43,11 @@ export async function reviewGuestDisks(
 ): Promise<FindingDraft[]> {
   const {catalog, installation, state, timing} = autopilot
   if (signal.aborted) return []
+
   const pve = await autopilot.cluster()
   const cluster = await autopilot.part(ClusterWatch).read(Infinity)
   if (pve.isErr() || cluster.isErr()) return []
+
   const {guests, nodes} = cluster.value
   const online = new Set(nodes.filter(({status}) => status === 'online').map(({node}) => node))
   const ageMs = ({vmid}: Guest) => Math.abs(timing.now() - (ANSWERS.get(state, String(vmid))?.askedAt ?? 0))
@@ -67,6 +69,7 @@ export async function reviewGuestDisks(
       const guest = guests.find(({vmid}) => vmid === guestDisk?.vmid)
       if (guestDisk === undefined || guest === undefined) continue
       if (drafts.some(({subject}) => subject === finding.subject)) continue
+
       const fileSystems = readings.find((reading) => reading.guest === guest)?.fileSystems ?? []
       const {mountpoint} = guestDisk
       if (!hasRecovered(fileSystems, mountpoint) && !mayBeFull(guest, mountpoint, ignore)) drafts.push(finding)

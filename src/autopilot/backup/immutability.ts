@@ -56,8 +56,10 @@ export async function probeTargets(
   const done = new Set<string>()
   for (const target of targets) {
     if (!target.destination.isImmutable || done.has(keyOf(autopilot, target))) continue
+
     const stored = catalog.replicas(target).find((replica) => isUsable(assess(replica)))
     if (stored === undefined || catalog.scan(target)?.failure !== undefined) continue
+
     done.add(keyOf(autopilot, target))
     await probe(autopilot, target, stored.receipt, isInteractive)
   }
@@ -73,6 +75,7 @@ function whyNotImmutable(autopilot: Autopilot, target: BackupTarget): string | u
   const {name} = target.destination
   const probes = probesOf(autopilot, target)
   if (probes === undefined) return `${name} has not been tested for immutability yet`
+
   const isProven = probes.provenAt !== undefined && Math.abs(autopilot.timing.now() - probes.provenAt) < PROOF_MS
   if (isProven) return undefined
   return probes.doubt === undefined
@@ -99,6 +102,7 @@ async function probe(
 
   const result = await destination.asyncAndThen(({deletionProbe}) => deletionProbe?.run(stored) ?? errAsync(UNTESTABLE))
   if (signal.aborted) return
+
   const found = result.match<Omit<Probes, 'triedAt'>>(
     (probed) => (probed.isRefused ? {provenAt: now} : {doubt: `is not immutable: ${probed.reason}`}),
     ({kind, message}) => ({

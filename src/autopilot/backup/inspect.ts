@@ -101,12 +101,14 @@ export function inspectBackup(
     if (diff?.isErr() === true) {
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
     }
+
     const findings = catalog.findings(service.name).filter(({code}) => CONTENT_FINDINGS.includes(code))
     const history = catalog.history(service.name)
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
     const others = earlier.filter((backup) => backup.run !== previous?.receipt.run)
     const modified = await modifiedSinceHeld(written, others, earlierFiles)
     if (previous !== undefined && diff?.isOk() === true) modified.set(previous.receipt.run, diff.value)
+
     const input = {
       service,
       isAudited: isInCluster(service),
@@ -131,8 +133,10 @@ function recentRestores(autopilot: Autopilot, {name}: ServiceSettings, earlier: 
   const restores: Restore[] = []
   for (const {outcome, result, run, startedAt = 0} of steps) {
     if (isInFuture(startedAt, timing.now())) continue
+
     const {backup: id, path = '/', target, undone} = result ?? {}
     if (run <= (earlier[0]?.run ?? '') || outcome !== 'ok' || undone !== undefined) break
+
     const backup = earlier.find((candidate) => candidate.id === id)
     if (backup !== undefined && target === path) restores.push({run: backup.run, path})
   }
@@ -180,6 +184,7 @@ function tableReader(
   return (backup) => {
     const known = tables.get(backup.run)
     if (known !== undefined) return okAsync(known)
+
     const read = readTable((query) => readFileList(autopilot, service, backup, query), current.store)
     return read.andTee((table) => tables.set(backup.run, table))
   }
@@ -199,6 +204,7 @@ async function heldFileLists(
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
+
     const files = await readFiles(backup)
     if (files.isOk()) lists.set(backup.run, files.value)
   }
@@ -217,11 +223,13 @@ async function modifiedSinceHeld(
 ): Promise<Map<string, ReadonlySet<string>>> {
   const modified = new Map<string, ReadonlySet<string>>()
   if (modifiedSince === undefined) return modified
+
   for (const backup of earlier) {
     const files = heldFiles?.get(backup.run)
     if (files === undefined || backup.place !== undefined) continue
     // A list with checksums belongs to a tar archive. restic cannot look into that, and would report no changes.
     if (files.values().some(({sha256}) => sha256 !== undefined)) continue
+
     const diff = await modifiedSince(backup)
     if (diff.isOk()) modified.set(backup.run, diff.value)
   }

@@ -94,6 +94,7 @@ export async function searchOtherStorages(
   batch?: object,
 ): Promise<Search> {
   if (!isInCluster(service)) return {found: [], unsearched: []}
+
   const {catalog, drivers, settings} = autopilot
   const primary = primaryTarget(settings, service)
   const known = catalog.replicas(primary).map(({receipt}) => receipt)
@@ -101,6 +102,7 @@ export async function searchOtherStorages(
   const listed = await destination?.listOtherStorages?.({known, ...defined({batch})})
   if (listed === undefined) return {found: [], unsearched: []}
   if (listed.isErr()) return {found: [], unsearched: [listed.error.message]}
+
   const {replicas, unsearched} = listed.value
   return {found: replicas.map((replica) => foreignBackup(service.name, replica, replica.origin)), unsearched}
 }
@@ -147,6 +149,7 @@ export function searchBackups(
     const best = () => selectBackup(candidates(), choice, timing.now())
     for (const target of targets) {
       if (!mayHaveBetterBackup(autopilot, target, best(), choice)) continue
+
       const listed = await listBackups(autopilot, target, {
         isNamed,
         withOthers: target === primary && choice.id !== undefined,
@@ -160,6 +163,7 @@ export function searchBackups(
     if (best() === undefined && from === undefined && choice.id === undefined) {
       found.push(...(await listBackups(autopilot, primary, {isNamed, withOthers: true}).unwrapOr([])))
     }
+
     const newest = best()
     const messages = [...failures.values()].map(({message}) => message)
     const unsearched = elsewhere.unsearched.filter((message) => !messages.includes(message))
@@ -184,6 +188,7 @@ export async function* copiesOf(
 ): AsyncGenerator<Backup> {
   for (const target of await closestFirst(autopilot, service)) {
     if (target.destination.name === backup.place) continue
+
     const copies = await listBackups(autopilot, target).unwrapOr([])
     yield* copies.filter((copy) => copy.run === backup.run && (isTrusted(copy) || copy.mayBeIntact))
   }
@@ -264,13 +269,16 @@ function mayHaveBetterBackup(
   const {before = Infinity, id} = choice
   if (best === undefined) return true
   if (id !== undefined) return best.state === 'damaged'
+
   // A Proxmox job may have added backups since the last scan.
   const {server, storage} = target.destination.backup
   if (!isTrusted(best) || (storage ?? server) !== undefined) return true
+
   const isBetter = (receipt: Receipt): boolean =>
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
+
   // We do not know which backups this copy destination has. Contact it only if the newest backup is unavailable at the
   // primary destination.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
@@ -305,6 +313,7 @@ function notFound(autopilot: Autopilot, primary: BackupTarget, {id}: BackupChoic
   const hint =
     formerAddressHint(autopilot, primary) ?? prose`To list all backups: ${homelab`autopilot backup list ${name}`}`
   if (from !== undefined) return {kind: 'not-found', message: `no copy of ${name} found in ${from}`, hint}
+
   const message = id === undefined ? `no verified backup of ${name} found` : `backup ${id} of ${name} not found`
   return {kind: 'not-found', message, hint}
 }

@@ -34,6 +34,7 @@ export function checkNoLostGuests(
   const lost = before.map(Number).filter((vmid) => !vmids.existing.includes(vmid))
   const tolerated = isOwn ? Math.max(1, before.length / 2) : 0
   if (lost.length <= tolerated) return ok()
+
   const message = `the previous recovery bundle (config backup) is kept, because it lists guests that are missing from the cluster (${lost.join(', ')})`
   return fail('refused', message, {hint: LOST_GUESTS_STEP, details: {reason: REASON}})
 }

@@ -63,8 +63,10 @@ export async function maintainPools(
   const results = new Map<string, Maintenance>()
   for (const members of pools.values()) {
     if (signal.aborted) break
+
     const locked = members.filter(({target}) => state.lock(run, target.name).isOk())
     for (const [name, maintenance] of await maintain(autopilot, locked)) results.set(name, maintenance)
+
     for (const {target} of locked) state.unlock(run, target.name)
   }
 
@@ -82,6 +84,7 @@ export async function reclaimSpace(
 ): Promise<number> {
   const {catalog, drivers, settings, state} = autopilot
   if (!full.destination.prune) return 0
+
   ignoreFailure(await destination.reclaim?.(), 'deleting backups may still free enough space')
 
   const due: UpdatedTarget[] = []
@@ -92,9 +95,12 @@ export async function reclaimSpace(
     ) {
       continue
     }
+
     if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
+
     const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
     if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
+
     const other = await drivers.destination(target).unwrapOr(undefined)
     if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push({target, time})
   }
@@ -103,6 +109,7 @@ export async function reclaimSpace(
   for (const group of destination.isPooled && due.length > 0 ? [due] : due.map((entry) => [entry])) {
     for (const {deleted} of (await maintain(autopilot, group)).values()) count += deleted.length
   }
+
   return count
 }
 
@@ -129,6 +136,7 @@ function beyondRetention(
   const {catalog, settings} = autopilot
   const {destination, service} = target
   if (!destination.prune || catalog.owningJob(target) !== undefined) return []
+
   const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
   const replicas = [...planned, ...managed]
@@ -146,6 +154,7 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultA
     // Do not prune while the state database is unavailable. Its temporary substitute may not know which backups are
     // protected from deletion.
     if (state.isTemporary) return fail('refused', 'the state database is unavailable')
+
     const expired = new Map<BackupTarget, Receipt[]>()
     let destination: Destination | undefined
     for (const {target, time} of updated) {
@@ -156,15 +165,18 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultA
 
     // The database may have failed just now, while the holds were being read.
     if (state.outage !== undefined) return fail('refused', 'the state database is unavailable')
+
     const receipts = [...expired.values()].flat()
     const label = {name: updated[0]?.target.name ?? '', action: 'pruning'}
     if (destination !== undefined && receipts.length > 0) {
       yield* autopilot.part(Transfers).track(label, () => destination.delete(receipts))
     }
+
     const deleted = new Map<string, string[]>()
     for (const [target, ofTarget] of expired) {
       const ids = ofTarget.map(({id}) => id)
       for (const id of ids) catalog.forget(target, id)
+
       deleted.set(target.name, ids)
     }
 
@@ -203,6 +215,7 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
       ignoreFailure(await scanTarget(autopilot, target, {isNamed: true}), 'the scan records its own failure')
     }
   }
+
   const results = targets.map((target) => {
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
     return [target.name, report(autopilot, target, result)] as const
@@ -213,6 +226,7 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
 /** Opens or resolves the `prune-failed` warning. A failed prune does not fail the backup. */
 function report(autopilot: Autopilot, target: BackupTarget, pruned: Result<string[], Failure>): Maintenance {
   if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
+
   const backupsOrCopies = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
   const warnings = pruned.isErr() ? [`old ${backupsOrCopies} could not be deleted: ${pruned.error.message}`] : []
   const drafts = warnings.map((message): FindingDraft => {

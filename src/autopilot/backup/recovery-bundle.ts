@@ -79,6 +79,7 @@ export function storeExport(
       const {name} = copy.destination
       const stored = await refreshBundle(autopilot, copy, options)
       if (stored.isOk()) copies.push(name)
+
       ofCopies.push(
         ...(stored.isOk() ? stored.value.warnings : [prose`not stored in ${name}: ${bundleWarning(stored.error)}`]),
       )
@@ -110,8 +111,10 @@ export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const {catalog, settings, timing} = autopilot
   const {clusterExport, monitoring, services} = settings
   if (clusterExport === undefined || monitoring.cluster) return
+
   const targets = [clusterExport, ...services].map((service) => primaryTarget(settings, service))
   if (targets.some((target) => catalog.replicas(target).length > 0)) return
+
   const run = newRunId(timing.now(), () => timing.random())
   const stored = await refreshBundle(autopilot, primaryTarget(settings, clusterExport), {run})
   ignoreFailure(stored, 'the configuration backup tries again and reports its failure')
@@ -128,8 +131,10 @@ export function refreshBundle(
 ): ResultAsync<Maintenance & StoredBundle, Failure> {
   const {signal, state} = autopilot
   if (signal.aborted) return failAsync('interrupted', 'the run was interrupted')
+
   const locked = state.lock(options.run, target.name)
   if (locked.isErr()) return errAsync(locked.error)
+
   const refreshed = ensureBundle(autopilot, target, options).map(async (stored) => {
     if (!stored.isNew) return {...stored, deleted: [], warnings: []}
     return {...stored, ...(await maintainTarget(autopilot, {target, time: stored.receipt.time}))}
@@ -153,6 +158,7 @@ export function ensureBundle(
   if (bundle === undefined) {
     return failAsync('not-supported', 'this autopilot installation cannot create recovery bundles (config backups)')
   }
+
   return safeTry(async function* () {
     const content = yield* await bundle(autopilot, target.destination)
     const {digest, gaps, payload} = content
@@ -162,7 +168,9 @@ export function ensureBundle(
       const isSame = newest?.components?.some(({identity, name}) => name === CONTENTS && identity === digest)
       return isSame === true && !isForced && !isExportDue(autopilot, target) ? newest : undefined
     }
+
     if (current() !== undefined) yield* scrubTarget(autopilot, target, destination)
+
     const kept = current()
     if (kept !== undefined) return ok({receipt: kept, isNew: false})
 
@@ -200,6 +208,7 @@ export function ensureBundle(
  */
 function isExportDue(autopilot: Autopilot, target: BackupTarget): boolean {
   if (!autopilot.settings.monitoring.cluster) return false
+
   const newest = newestIntact(autopilot, target)
   return newest === undefined || Math.abs(autopilot.timing.now() - newest.time) >= DAILY_MS
 }
@@ -211,6 +220,7 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
   const {catalog, settings, state} = autopilot
   const kept = keptBundleNotes(autopilot)
   if (state.activeRuns().size > 0) return kept
+
   const stored = settings.services.filter(({backup}) => backup).flatMap((service) => targetsOf(settings, service))
   const outdated = bundleTargets(settings).map((target) => {
     const {name} = target.destination
@@ -261,6 +271,7 @@ export function exportNotes(autopilot: Autopilot): Prose[] {
   const {catalog, settings, timing} = autopilot
   const {clusterExport: service} = settings
   if (service === undefined || !settings.monitoring.cluster) return []
+
   const {ageSeconds = 0, isOverdue, newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
   const notes = catalog.openFindings(service.name).map(({message, advice}) => prose`${message}. ${advice}`)
   const isKept = BUNDLE_CHECK.get(autopilot.state, primaryTarget(settings, service).name) === 'kept'
@@ -289,6 +300,7 @@ function review(autopilot: Autopilot, target: BackupTarget, failed: Failure | un
   // The export was skipped on purpose, because guests have vanished from the cluster. That has its own warning. Do not
   // suggest a retry, which would replace the last export that includes those guests.
   if (isLostGuests(failed)) return
+
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (
     !isOverdue ||
@@ -298,6 +310,7 @@ function review(autopilot: Autopilot, target: BackupTarget, failed: Failure | un
   ) {
     return
   }
+
   const message = `cannot export the cluster config: ${failed.message}`
   const nextStep = retryStep(target.service)
   const draft: FindingDraft = {code: 'export-failed', subject: '', severity: 'warning', message, advice: nextStep}

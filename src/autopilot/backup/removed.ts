@@ -35,9 +35,11 @@ export function removedServices({catalog, settings}: Autopilot): ServiceSettings
 export async function findRemoved(autopilot: Autopilot, name: string): Promise<ServiceSettings | undefined> {
   const {catalog, settings} = autopilot
   if (!isUnused(settings, name)) return undefined
+
   const service = removedService(name)
   for (const target of fileTargets(settings, service)) {
     if (catalog.replicas(target).length > 0) return service
+
     const {foreign = []} = await scanTarget(autopilot, target).unwrapOr({foreign: undefined})
     if (catalog.replicas(target).length + foreign.length > 0) return service
   }
@@ -89,8 +91,10 @@ export async function ownBackups(autopilot: Autopilot, service: ServiceSettings)
 export async function deleteBackups(autopilot: Autopilot, backups: OwnBackups): Promise<OwnBackups> {
   const {obstacle, receipts, target} = backups
   if (obstacle !== undefined) return backups
+
   const deleted = await autopilot.drivers.destination(target).andThen((destination) => destination.delete(receipts))
   if (deleted.isErr()) return {...backups, obstacle: deleted.error.message}
+
   for (const {id} of receipts) autopilot.catalog.forget(target, id)
   return backups
 }

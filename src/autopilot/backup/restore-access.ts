@@ -27,6 +27,7 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const blocked = demands.length === 0 ? [] : await drivers.unrestorable?.(demands)
   if (blocked === undefined || signal.aborted) return
   if (blocked.length === 0 && !catalog.findings(ALL_SERVICES).some(({code}) => code === 'not-restorable')) return
+
   const guests = blocked.map(({name, settings: names}) => `${name} (${names})`).join(', ')
   const draft: FindingDraft = {
     code: 'not-restorable',

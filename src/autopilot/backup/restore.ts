@@ -160,6 +160,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   ): Promise<Result<RestoreResult, RestoreFailure>> {
     const {drivers, state} = this.autopilot
     if (order?.inPlace === undefined) return fail('not-found', `run ${run} has no record of what to restore`)
+
     const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
     const idle = order.inPlace || order.missing !== undefined ? this.checkIdle(service) : ok()
     let recorded: RecordedOrder = order
@@ -182,12 +183,14 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
         if (order.inPlace) {
           state.closeRestores(service.name, run, ({result}) => result?.inPlace === true && covers(order, result))
         }
+
         return ok(done)
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
     const restored = await this.autopilot.part(Transfers).track(label, restore)
     // Even if this restore attempt changed nothing, an earlier attempt may have left the service half restored.
     if (restored.isErr()) return err(order.hasBegun === true ? {isPartial: true, ...restored.error} : restored.error)
+
     const isStarted =
       drivers.source(service).capabilities.startsService === true || recorded.before?.wasRunning === true
     return order.inPlace && order.part === undefined && order.undo === undefined && isStarted && !order.skipsHealthCheck
@@ -203,12 +206,14 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     const {settings, signal, timing} = this.autopilot
     const checks = settings.monitoring.services.find((service) => service.name === name)
     if (checks === undefined) return ok(restored)
+
     const {summary, ...details} = restored
     let problem: string | undefined
     const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
       problem = await this.autopilot.part(Monitor).checkOnce(checks)
       return problem === undefined ? ok(restored) : undefined
     }
+
     const late = (): Result<never, Failure> =>
       fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
         hint: prose`Check the logs of the service, or restore an earlier backup with --before. ${summary}`,

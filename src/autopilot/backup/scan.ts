@@ -112,6 +112,7 @@ export function scanTarget(
     const destination = yield* drivers.destination(target)
     const listed = await destination.list({known, withOthers, ...defined({batch: batched && batch, isNamed})})
     if (listed.isErr() && batched !== undefined) owner = await ownerOf(destination, batch)
+
     const listing = yield* listed
     yield* checkDistinct(autopilot, target, listing)
     const foreign = state.transaction(() =>
@@ -120,6 +121,7 @@ export function scanTarget(
     return ok({destination, foreign})
   }).orTee((failed) => {
     if (signal.aborted) return
+
     const isShared = isSharedDestination(failed)
     const failure = {message: failed.message, isOffline: isUnreachableFailure(failed), ...(isShared && {isShared})}
     catalog.recordScan(target, failure, owner)
@@ -201,6 +203,7 @@ function recordListing(
   const unlisted = compact(before.filter(({id}) => !listedIds.has(id)).map(({id}) => known.get(id)))
   const leftBehind = unlisted.filter(({receipt}) => isOnFormerStorage(receipt, listing))
   for (const {receipt} of leftBehind) catalog.forget(target, receipt.id)
+
   const gone = unlisted.filter((replica) => !leftBehind.includes(replica))
   recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true || listing.job !== undefined)
   recoverRecords(autopilot, target, adopted, receipts)
@@ -228,6 +231,7 @@ function withLaterChanges(listing: Listing, before: readonly Replica[], after: r
     const [old, current] = [earlier.get(listed.receipt.id), later.get(listed.receipt.id)]
     if (old === undefined || (current !== undefined && current.protection === old.protection)) return [listed]
     if (current === undefined) return []
+
     const {isProtected: _isProtected, ...unprotected} = listed
     return [current.protection === undefined ? unprotected : {...unprotected, isProtected: true}]
   })
@@ -278,6 +282,7 @@ function recordDeletedReplicas(
   const {destination, service} = target
   const newlyGone = gone.filter((replica) => assess(replica).condition !== 'missing')
   if (newlyGone.length === 0) return
+
   const now = timing.now()
   const replicas = catalog.replicas(target)
   const remaining = replicas.filter(({receipt}) => !gone.some((replica) => replica.receipt.id === receipt.id))
@@ -323,6 +328,7 @@ function originOf(
 ): string | undefined {
   const {computer, configFile, host} = listed.receipt
   if (listed.origin !== undefined) return listed.origin
+
   const isOtherHost = host !== undefined && host !== addressOf(service.host)
   if (isOtherHost && !service.isRemoved) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
   if (!listed.isAuthentic) {
@@ -333,6 +339,7 @@ function originOf(
   if (configFile === undefined) return undefined
   if (configFile === autopilot.settings.file) {
     if (!isFromClone(listed.receipt, own)) return undefined
+
     const name = computer!.slice(0, MAX_NAME_LENGTH)
     reportClone(autopilot, name)
     return `another computer (${name})`
@@ -393,6 +400,7 @@ function recoverGap(autopilot: Autopilot, target: BackupTarget, receipt: Receipt
   const history = catalog.history(target.service.name)
   const gap = history?.gap
   if (history === undefined || gap === undefined || time <= gap.after || time >= gap.before) return
+
   catalog.saveHistory(target.service.name, {...history, gap: {...gap, after: time}})
   recoverHolds(autopilot, target, {...receipt, baselines: [...baselines, {run, time}]})
 }

@@ -79,6 +79,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     if (sent.isErr() && sent.error.kind === 'check-failed') {
       ignoreFailure(await scanTarget(autopilot, target, NAMED), 'the scan records its own failure')
     }
+
     return sent
   })
 }
@@ -92,6 +93,7 @@ function withSpaceDetails(
   freeBytes: number | undefined,
 ): Failure {
   if (freeBytes === undefined) return failed
+
   const kept = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
   const {addedBytes, storedBytes} = kept[0]?.receipt ?? {}
   const lastBytes = storedBytes ?? addedBytes
@@ -128,12 +130,14 @@ function withHeldBackups({catalog, settings}: Autopilot, {destination}: BackupTa
   }
 
   if (backups.size === 0) return failed
+
   const notices = findings.filter((finding) => canAcknowledge(finding)).map(({id}) => id)
   const steps: Prose[] = [`Open findings hold the backups ${[...backups].join(', ')}`]
   if (notices.length < findings.length) steps.push('A problem holds its backup until it is fixed or ignored')
   if (notices.length > 0) {
     steps.push(prose`If you no longer need their data, release them: ${homelab`autopilot ack ${notices}`}`)
   }
+
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {...failed, hint: sentences(...steps), details: {...failed.details, notices}}
 }

@@ -18,12 +18,15 @@ const MAX_LISTED = 3
 export async function reviewUncovered(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
   const hosts = await autopilot.drivers.uncovered?.(services)
   if (hosts === undefined || autopilot.signal.aborted) return
+
   const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({code}) => code === 'data-uncovered')
   if (hosts.length === 0 && recorded.length === 0) return
+
   const drafts = hosts.flatMap(({host, items}): FindingDraft[] => {
     const known = recorded.find(({subject}) => subject.startsWith(`${host}\n`))
     if (items === undefined) return known === undefined ? [] : [known]
     if (items.length === 0) return []
+
     const titles = items.map(({title}) => title)
     const isKnown = known !== undefined && titles.every((title) => known.subject.includes(`\n${title}\n`))
     return [draftFor(host, items, isKnown ? known.subject : [host, ...titles, ''].join('\n'))]

@@ -72,6 +72,7 @@ export async function refreshTargets(
   for (const target of unconfirmed) {
     ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
   }
+
   await probeTargets(autopilot, targets, budgetBytes < Infinity)
   if (!signal.aborted) reviewAll(autopilot)
 }
@@ -114,6 +115,7 @@ export function scrubTarget(
 
     for (const {receipt} of urgent) {
       if (receipt.sizeBytes > remainingBytes) continue
+
       remainingBytes -= receipt.sizeBytes
       yield* read(receipt)
     }
@@ -168,6 +170,7 @@ function rereadWithinBudget(
 
   return safeTry(async function* () {
     if (cycleMs === Infinity) return ok()
+
     const now = timing.now()
     const recorded = READ_BACK_DUE.get(state, key) ?? now
     // If the next verification is implausibly far in the future, run it now. This happens after the clock is corrected
@@ -175,6 +178,7 @@ function rereadWithinBudget(
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
+
       yield* read(receipt)
       dueAt += Math.floor((cycleMs * receipt.sizeBytes) / targetBytes)
       READ_BACK_DUE.set(state, key, dueAt)
@@ -241,6 +245,7 @@ export function verifyTarget(
     }
 
     if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
+
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
     const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
@@ -261,9 +266,11 @@ export function protectHeld(
   const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))
   return safeTry(async function* () {
     if (destination.setProtected === undefined) return ok()
+
     for (const replica of replicas) {
       const isHeld = held.has(replica)
       if (replica.protection === 'user' || isHeld === (replica.protection === 'hold')) continue
+
       yield* destination.setProtected(replica.receipt, isHeld)
       catalog.save(target, {...replica, protection: isHeld ? 'hold' : undefined})
     }

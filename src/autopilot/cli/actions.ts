@@ -125,6 +125,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         if (choice === undefined) {
           return fail('usage', `cannot mute ${name} for "${wanted}"`, {hint: 'Choose a duration from the list'})
         }
+
         const [value, forHowLong] = choice
         const flags = muteFlags(value)
         return ok({
@@ -161,6 +162,7 @@ function acknowledgeAction(autopilot: Autopilot): Action {
       if (finding === undefined) {
         return fail('not-found', `${service.name} has no open finding "${wanted}" that can be acknowledged`)
       }
+
       const {holds = [], id, message} = finding
       const options = findings.map((option) => [option.id, `${option.id} (${option.severity})`] as const)
       const released = `\nwould release ${counted(holds.length, 'held backup')}, which the retention policy may then delete`
@@ -189,6 +191,7 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
         if (finding === undefined) {
           return fail('not-found', `${service.name} has no open finding "${wanted}" that can be ignored`)
         }
+
         const {id} = finding
         const plan = yield* planIgnore(autopilot, id, path)
         const {choices, effect, line, subject} = plan

@@ -56,6 +56,7 @@ async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Pro
     pairOf(fs.readFileSync(certFile, 'utf8'), readPrivateFile(keyFile, uid) ?? '')
   const stored = Result.fromThrowable(read)().unwrapOr(undefined)
   if (stored !== undefined && isValid(stored, required, now)) return stored
+
   const hosts = [...new Set([...required, ...detected, 'localhost', '127.0.0.1'])]
   const created = await selfSignedCertificate({subject: 'CN=homelab autopilot', hosts, now, days: VALID_DAYS})
   try {

@@ -100,11 +100,13 @@ export async function backupToRestore(
   const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
   const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
   for (const gap of gaps) await command.warning(gap)
+
   const {choice, folder} = 'offers' in verdict ? await settle(context, verdict) : {choice: verdict}
   const {backup, problem, warnings} = choice
   for (const warning of warnings) {
     await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
   }
+
   if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
   return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
 }
@@ -163,6 +165,7 @@ export function withCopies<T>(
     let replica = backup
     let result = await use(replica)
     if (faultOf(result) === undefined || flags.from !== undefined) return result
+
     for await (const copy of copiesOf(autopilot, service, backup)) {
       const next = copy.place === undefined ? 'the primary backup' : `the copy in ${copy.place}`
       await command.warning(`${replica.place ?? replica.id}: ${faultOf(result)?.message}; using ${next}`)
@@ -173,6 +176,7 @@ export function withCopies<T>(
 
     return result
   }
+
   return new ResultAsync(useInTurn()).mapErr((failed) => withOlderBackupHint(context, backup, failed))
 }
 
@@ -182,11 +186,14 @@ async function withOlderBackupHint(context: BackupCommand, backup: Backup, faile
   // After a failed rollback, only the safety copy can restore the guest.
   const isDamaged = isReplicaAtFault(failed) || (isDamageInLog(failed) && failed.kind !== 'rollback-failed')
   if (commandFor === undefined || !isDamaged || autopilot.signal.aborted) return failed
+
   const request = {before: backup.time - 1, paths: pathsOf(context), ...defined({from: flags.from})}
   const older = await chooseForRestore(autopilot, service, request)
   if (older.isErr()) return failed
+
   const {backup: previous, doubts} = optionsOf(older.value.verdict).at(-1)!
   if (previous.from !== backup.from) return failed
+
   // The command names its backup, which settles any doubt, so the user must hear of it first.
   const caveat = doubts[0] === undefined ? '' : `The previous backup is in doubt: ${doubts[0].message}. `
   const hint = prose`${caveat}To restore the previous backup instead: ${commandFor(previous)}`
@@ -218,6 +225,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
     safeTry(async function* () {
       // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
       if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
+
       // Look up the confirmed path again in a copy, because the copy may store hard links differently.
       const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
       const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
@@ -288,6 +296,7 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
       `cannot undo a restore of ${service.name}: restores of guests and plugin services cannot be undone`,
     )
   }
+
   const {backup, id, part} = await command.unwrap(source.lastRestore())
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
   const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
@@ -319,15 +328,18 @@ export function checkRestoreFlags({autopilot, command, flags, service}: RestoreC
       hint: 'Use --to DIR',
     })
   }
+
   if (flags.as !== undefined && !asNewGuest) {
     command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
   }
+
   const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
   if (!isPossible) {
     command.fail('usage', `--to and --path are for files, but ${service.name} is a VM or container`, {
       hint: 'Use --as NAME',
     })
   }
+
   if (flags.path !== undefined && flags.to === undefined) {
     command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
   }

@@ -30,9 +30,11 @@ export async function clusterContext(
       () => {},
     )
   }
+
   const {endpoints, password, username} = login
   const configuration = await loadConfiguration(environment)
   if (configuration.isErr()) return err(configuration.error)
+
   const urls = endpoints.map((endpoint) => endpointUrl(endpoint))
   const known = Object.values(configuration.value.contexts).find((candidate) =>
     candidate.endpoints.some((url) => urls.includes(url)),
@@ -47,6 +49,7 @@ export async function clusterContext(
 
   const secret = password === undefined ? ok(undefined) : await password()
   if (secret.isErr()) return err(secret.error)
+
   const value = secret.value
   return ok({
     ...known,
@@ -111,6 +114,7 @@ export async function clusterMismatch(
 ): Promise<ClusterMismatch | undefined> {
   const current = await loadContext(environment, typed, () => {})
   if (current.isErr() || (context === undefined && login === undefined)) return undefined
+
   // Ignore a failure to load the context (saved connection) that the config file names, because it may have been
   // deleted. For example, `simulator stop` deletes the simulator's context.
   const urls =
@@ -127,11 +131,13 @@ export async function clusterMismatch(
     if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls})) {
       return undefined
     }
+
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context
     return {configured, other: isNamed ? `context "${name}"` : `the cluster at ${endpoints[0]}`}
   }
 
   if (!isTrial) return undefined
+
   const contexts = (await loadConfiguration(environment)).map((loaded) => Object.values(loaded.contexts)).unwrapOr([])
   const real = contexts.find((candidate) => isOther(candidate) && !isSimulator(environment, candidate))
   return real && {configured: `the simulator (${configured})`, other: `context "${real.name}"`, context: real.name}
@@ -172,10 +178,12 @@ export async function loginDigest(
 ): Promise<string | undefined> {
   const context = await contextWithoutSecrets(environment, settings, typed)
   if (context.isErr()) return undefined
+
   const {endpoints, login, trust} = context.value
   const hash = createHash('sha256').update(JSON.stringify([endpoints, trust, login]))
   const secret = login?.kind === 'token' ? login.secret : login?.password
   if (secret?.kind === 'value') hash.update(secret.value.reveal())
+
   try {
     if (secret?.kind === 'file' && fs.statSync(secret.path).isFile()) hash.update(fs.readFileSync(secret.path))
     if (trust.kind === 'ca') hash.update(fs.readFileSync(trust.file))

@@ -173,6 +173,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     // A recovery is never forwarded, so it can be refused before its questions.
     if (this.needsLinux === 'recovery') this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
+
     const parsed = await super.parse(options, argv)
     this.hints = this.#withOwnFlags(this.hints)
     const {ctor, jsonFields} = this
@@ -277,13 +278,16 @@ export abstract class AutopilotCommand extends BaseCommand {
   async #withGuests(): Promise<AutopilotSettings> {
     const settings = await this.fileSettings()
     if (settings.guests === undefined) return settings
+
     const autopilot = await this.openWith(settings, 'read')
     if (!this.needsGuests) return this.unwrap(this.load({guests: autopilot.state.guests(), onUnapproved() {}}))
+
     this.#connected = await this.#connect(settings)
     const guests = await autopilot.part(AllGuests).refresh(this.#connected, this.needsGuests === 'quick')
     if (guests.isErr() && this.needsGuests === 'later') {
       this.note(`cannot list the cluster's guests yet: ${guests.error.message}`)
     }
+
     const isEnough = guests.isOk() || this.needsGuests === 'later'
     const known = isEnough ? guests.unwrapOr([]) : this.unwrap(guests)
     return this.unwrap(this.load({guests: known, onUnapproved() {}}))
@@ -330,10 +334,12 @@ export abstract class AutopilotCommand extends BaseCommand {
   async #database(file: string): Promise<Database> {
     const known = this.#databases.get(file)
     if (known !== undefined) return known
+
     const onFallback = (problem: string): void => {
       this.#outage = `${problem}; ${this.memoryFallbackNote}. Check the free space and permissions, or rename the database file to start a new state database`
       void this.warning(this.#outage)
     }
+
     const database = this.unwrap(
       Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
     )
@@ -343,11 +349,13 @@ export abstract class AutopilotCommand extends BaseCommand {
         `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
       )
     }
+
     if (database.outdated !== undefined) {
       this.note(
         `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
       )
     }
+
     this.#isRebuilding ||= database.damaged !== undefined || database.outdated !== undefined
     this.#databases.set(file, database)
     return database
@@ -365,6 +373,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
     const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
     if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
+
     const onWarning = (text: Prose): void => void this.warning(text)
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
@@ -428,6 +437,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
     if (this.#isRebuilding) await expectCopyDisks(autopilot)
+
     this.#isRebuilding = false
     return autopilot
   }
@@ -436,6 +446,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   async #backupTests(settings: AutopilotSettings): Promise<Pick<Installation, 'renderTestReport' | 'testRecord'>> {
     const found = await contextWithoutSecrets(this.environment, settings, this.globals.context)
     if (found.isErr()) return {}
+
     const {endpoints, name} = found.value
     return {
       testRecord: new TestFiles(this.environment, endpoints),
@@ -453,6 +464,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
     if (!monitoring.cluster && typed === undefined && !services.some((service) => isInCluster(service))) return false
+
     // Leave out the password, because reading it may run a command. It is not needed to tell a simulated cluster from a
     // real one.
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
@@ -513,6 +525,7 @@ export abstract class AutopilotCommand extends BaseCommand {
         hint: prose`To add a destination for copies: ${homelab`autopilot add copy`}`,
       })
     }
+
     return targets
   }
 
@@ -528,6 +541,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       // former, unless the user can also select it by a different name.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
+
       const [found, other] = services.filter(
         (service) => service.name === name || guestNames.get(service.name) === name,
       )
@@ -541,10 +555,12 @@ export abstract class AutopilotCommand extends BaseCommand {
       }
 
       if (found !== undefined) return found
+
       // Alerts and scripts from before a rename still use the original name.
       const original = all.find(({storedAs}) => kind === 'service' && storedAs === name)
       const renamed = services.find((service) => service.name === original?.name)
       if (renamed !== undefined) return renamed
+
       const known = services.map((service) => service.name)
       return this.fail(
         failure('not-found', `${kind} "${name}" not found in ${file}`, {
@@ -560,6 +576,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
     if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
+
     const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver()) {
       await this.warning(`cannot send alerts to ${channel}: ${reason}${queueNote}`)
@@ -580,6 +597,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const show = (): void =>
       this.progress.update(`${title}: ${done} of ${requested}${phase === '' ? '' : ` (${phase})`}`)
     if (requested > 0) this.progress.start(`${title}: 0 of ${requested}`)
+
     const {results, run} = await work(
       () => {
         done++
@@ -605,6 +623,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     const resumeCommand = isOver ? homelab`autopilot resume` : homelab`autopilot resume ${run}`
     if (isStopped && !autopilot.state.isTemporary) this.note(prose`to continue: ${resumeCommand}`)
+
     // Do not print the run's full report if another process is executing some of its steps. The report would lack the
     // results of those steps.
     const isShared = results.some(
@@ -650,8 +669,10 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async warnAboutUnlistedGuests(autopilot: Autopilot): Promise<void> {
     const {guests: areAll, monitoring} = autopilot.settings
     if (areAll !== undefined || !monitoring.cluster) return
+
     const guests = (await unlistedGuests(autopilot)).unwrapOr([])
     if (guests.length === 0) return
+
     const names = guests.map((guest) => guestLabel(guest)).join(', ')
     const {name, type, vmid} = guests[0]!
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
@@ -676,6 +697,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   async #newConnection(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
     const context = await this.clusterContext(settings)
     if (context.isErr()) return err(context.error)
+
     const connected = await this.tryConnection(context.value)
     return connected.isErr() ? err(connected.error) : ok(this.createPve(connected.value))
   }

@@ -29,6 +29,7 @@ export async function runDrill(
     if (asked.isErr()) stop.abort()
     return asked
   }
+
   return autopilot.part(Drills).resume(run, {...options, parallel: 1, signal, promptManualStep: ask})
 }
 
@@ -45,6 +46,7 @@ export function drillReportOf(autopilot: Autopilot, run: string): RunReport {
 async function askFor(task: string, prompt: Prompt): Promise<Result<ManualStep, Failure>> {
   const done = await prompt.confirm(`${task} - done?`, '--skip-manual', true)
   if (done.isErr()) return err(done.error)
+
   const noticed = await prompt.text('Notes on this step (press Enter to skip):', '--skip-manual')
   return noticed.map((text) => ({done: done.value, ...(text.trim() !== '' && {finding: text.trim()})}))
 }

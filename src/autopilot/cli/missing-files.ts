@@ -27,6 +27,7 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
       wanted === undefined ? okAsync({path: '/'}) : findPath(autopilot, service, backup, {wanted})
     return found.andThen(({path}) => planMissing(context, backup, path, flags.backup !== undefined))
   }
+
   const {missing, order, plan} = await command.unwrap(withCopies(context, chosen, planFrom))
   const isExplicit = wasAsked || (flags.backup ?? flags.before) !== undefined
   const commandWith = (place: {to: string} | {'in-place': true}) =>
@@ -39,9 +40,11 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
         prose`to go back to this backup, and move newer files aside: ${commandWith({'in-place': true})}`,
       )
     }
+
     if (isEmpty(files) && !isExplicit) lines.push('to look for files that were deleted earlier, add --before 2d')
     return joinProse(lines, '\n')
   }
+
   let summary: Prose = ''
   const apply = (): ResultAsync<object, Failure> =>
     safeTry(async function* () {

@@ -27,6 +27,7 @@ export async function nodeUpgradeService(
   const {installation, programs, settings, timing} = autopilot
   const pve = await autopilot.cluster()
   if (pve.isErr()) return err(pve.error)
+
   const replicas = primaryTargets(settings).flatMap((target) => autopilot.catalog.replicas(target))
   const suspects = replicas.filter((replica) => assess(replica).condition !== 'ok')
   return pve.map(

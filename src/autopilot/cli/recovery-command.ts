@@ -71,6 +71,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const pve = this.unwrap(await autopilot.cluster())
     const missing = await this.unwrap(missingStorages(pve, bundle))
     if (missing.length === 0) return []
+
     const nodeMap = map.filter((entry) => entry.startsWith('node:'))
     const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], {map: nodeMap}))
     // The storages may be lost too. Their guests then come from the copies, so check SSH before the first change.
@@ -86,6 +87,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping))) {
       await this.warning(prose`cannot add ${subject}: ${message}`)
     }
+
     const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
     return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
   }
@@ -105,6 +107,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const isMapped = (folder: string): boolean => Object.keys(mapped).some((from) => isWithin(folder, from))
     if (move === undefined) {
       if (Object.keys(mapped).length === 0) return undefined
+
       this.fail('usage', `--map: cannot move folders, because this recovery installs no config file`, {
         hint: 'Pass the path of the backup folder to --from, or use --kit',
       })
@@ -129,6 +132,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const root = lostRoot(settings)
     if (root === undefined) return moves
     if (mapped[root] !== undefined) this.unwrap(checkNewRoot(mapped[root], settings, moves))
+
     const needsRoot = mayAsk && movableFolders(selected).length > 0 && movedPath(root, moves) === root
     return needsRoot ? this.askNewRoot(root, settings, moves) : moves
   }
@@ -140,9 +144,11 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       const question = 'Folder for new backups, e.g. ~/backups (Enter to keep the old path):'
       const answer = (await this.unwrap(this.prompt.text(question, '--map'))).trim()
       if (answer === '') return moves
+
       const folder = localPath(answer, this.environment)
       const checked = checkNewRoot(folder, settings, moves)
       if (checked.isOk()) return {...moves, [root]: folder}
+
       this.note(checked.error.message)
     }
   }
@@ -152,6 +158,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const question = 'Start the recovery?'
     if (added.length === 0 || flags.yes === true) return confirm(this, question, flags)
     if (await this.unwrap(this.prompt.confirm(question, '--yes'))) return
+
     this.fail('refused', `cancelled: nothing was restored, but the added storages remain: ${added.join(', ')}`)
   }
 
@@ -233,12 +240,14 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const {installedFile} = resultOf(state, run, STEPS.install)
     const isWhole = recordedPlan(state, run)!.request.only.length === 0 && recoveryReport(autopilot, run).ok
     if (!isWhole || installedFile === undefined || !this.prompt.possible || this.format !== 'table') return
+
     await this.printNow(report)
     const [command, ...flags] = startCommand(bundle)
     const line = String(homelab`autopilot ${command} ${flags}`)
     this.note('\nTwo autopilots would run every job twice, and delete backups that the other one needs.')
     const question = `Has the old autopilot stopped permanently? If you answer yes, "${line}" starts the new one.`
     if (!(await this.unwrap(this.prompt.confirm(question, line, false)))) return
+
     const {context} = this.globals
     const selectors = [`--file=${installedFile}`, ...(context === undefined ? [] : [`--context=${context}`])]
     await this.handOver(`autopilot:${command}`, [...flags, ...selectors])

@@ -189,6 +189,7 @@ function targetOf(
   }
 
   if (partInPlace && to === undefined) return missingFiles(selectedPaths(form) ?? ['/'])
+
   const folder = to ? path.resolve(home, to) : unusedFolder(home, defaultName)
   return ok({
     target: {inPlace: false, target: folder},
@@ -203,10 +204,12 @@ function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {
   if (paths.length === 0) {
     return fail('usage', 'no file is selected', {hint: 'Go back, and select the files to restore'})
   }
+
   const invalid = paths.find((file) => !isPlainPath(file))
   if (invalid !== undefined) {
     return fail('usage', `"${invalid}" is not a path in a backup`, {hint: 'Select the files in the file browser'})
   }
+
   return ok({
     target: {inPlace: false, missing: paths},
     commands: paths.map((file) => (file === '/' ? [] : ['--path', file])),

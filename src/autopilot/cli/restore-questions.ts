@@ -91,6 +91,7 @@ export async function askRestore(
           const found = await searchVersions(autopilot, serviceOf(given), wanted)
           command.progress.stop()
           if (found.isErr()) return found.error.message
+
           file = found.value
           for (const warning of file.warnings) await command.warning(warning)
           return file.versions.length === 0 ? `found no version of ${wanted}` : undefined
@@ -113,6 +114,7 @@ export async function askRestore(
     command.signal,
   )
   if (answers === undefined) return command.fail('interrupted', 'cancelled')
+
   const what = whatOf(answers)
   const [backup] = answers['?backup'] ?? []
   const [to] = answers['?to'] ?? []
@@ -144,6 +146,7 @@ export async function datesToOffer(
   if ('offers' in verdict) {
     const {options, reasons} = questionTexts(verdict, formatTime)
     for (const reason of reasons) await command.warning(reason)
+
     const {capabilities} = autopilot.drivers.source(service)
     const details = newerDataText(capabilities, ['in-place', 'version'].includes(what), isMissingOnly)
     const offered = options.map(({choice, text}) => ({value: choice.backup.id, text, details}))
@@ -175,16 +178,19 @@ async function searchCandidates(
     const isSearched = canPutBack && (index < MAX_SEARCHED || backup.heldBy !== undefined)
     const planned = isSearched ? await planMissing({autopilot, service}, backup, '/', true) : undefined
     if (planned?.isErr()) failures.add(planned.error.message)
+
     candidates.push({backup, missing: planned?.unwrapOr(undefined)?.missing})
   }
 
   command.progress.stop()
   for (const message of failures) await command.warning(`cannot search for missing files: ${message}`)
+
   const searched = compact(candidates.map(({missing}) => missing))
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
   if (searched.length > 0 && searched.every(({folders}) => folders.length === 0)) {
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
   }
+
   return candidates
 }
 
@@ -204,6 +210,7 @@ function missingChoices(candidates: readonly Candidate[]): Choice[] {
       choices.set(path, {value: path, text: `${path}  ${counted(files, 'missing file')}`, details})
     }
   }
+
   return choices.size > 1
     ? [...choices.values(), {value: '/', text: 'All missing files', details}]
     : [...choices.values()]
@@ -219,6 +226,7 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
 
   const toFolder = {value: 'to', text: 'All files, into a new folder'}
   if (service.isRemoved) return [toFolder]
+
   const version = {
     value: 'version',
     text: 'An earlier version of one file',

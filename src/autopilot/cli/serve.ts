@@ -22,6 +22,7 @@ export const serveFlags = {
   listen: Flags.custom<string>({
     async parse(text) {
       if (Number(ADDRESS.exec(text)?.[3]) < 65_536) return text
+
       throw new CommandError(
         failure('usage', `--listen: invalid value "${text}"`, {hint: 'use ADDRESS:PORT, e.g. 127.0.0.1:8417'}),
       )
@@ -66,6 +67,7 @@ export function serveArguments(flags: ServeFlags, cwd: string): string[] {
   const words = ['--listen', flags.listen, ...(flags.host ?? []).flatMap((name) => ['--host', name])]
   if (flags['read-only']) words.push('--read-only')
   if ((flags.tls as boolean | undefined) !== undefined) words.push(flags.tls ? '--tls' : '--no-tls')
+
   for (const name of ['tls-cert', 'tls-key'] as const) {
     const file = flags[name]
     if (file !== undefined) words.push(`--${name}`, path.resolve(cwd, file))
@@ -91,6 +93,7 @@ const VIRTUAL_INTERFACE = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
 export function reachableHosts(host: string, names: readonly string[], interfaces = os.networkInterfaces()): string[] {
   if (host !== '0.0.0.0' && host !== '::') return [host]
   if (names.length > 0) return [...names]
+
   const outer = Object.entries(interfaces).flatMap(([name, all = []]) => (VIRTUAL_INTERFACE.test(name) ? [] : all))
   // Skip link-local IPv6 addresses (fe80:…), which work only with an interface name.
   const usable = outer.filter(({address, family, internal}) =>

@@ -24,8 +24,10 @@ export async function isSimulated(
   file?: string,
 ): Promise<boolean> {
   if (allowsRealHosts(environment.env)) return false
+
   const found = context && (await recognizeSimulator(context))
   if (file === undefined) return found ?? false
+
   const key = createHash('sha256').update(path.resolve(environment.cwd, file)).digest('hex').slice(0, 16)
   const marker = path.join(stateFolder(environment), 'simulated', key)
   const remembered = fs.existsSync(marker)

@@ -17,8 +17,10 @@ export async function offerUpdates(
   if (service === undefined || service.update !== undefined || others.length > 0) return undefined
   // The config file of a deployed autopilot is edited on the machine that deployed it.
   if (!command.prompt.possible || (await isDeployed(autopilot))) return undefined
+
   const question = `Updates are off for ${service.name}. Turn them on?`
   if (!(await command.unwrap(command.prompt.confirm(question, '--no-input', true)))) return undefined
+
   const selectors = ['context', 'file']
     .filter((name) => typeof flags[name] === 'string')
     .map((name) => `--${name}=${flags[name]}`)

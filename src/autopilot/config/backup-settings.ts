@@ -48,6 +48,7 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
 
 function serverLoginOf(raw: RawBackup['proxmox_backup_server'], reading: ConfigContext): BackupSettings['serverLogin'] {
   if (raw === undefined) return undefined
+
   const {fingerprint = '', port, username} = raw
   return defined({
     port,
@@ -65,6 +66,7 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
   if (retention !== undefined) {
     return defined(Object.fromEntries(KEEP_RULES.map((rule) => [rule, retention[`keep_${rule}`]])))
   }
+
   return days === undefined ? DEFAULT_RETENTION : {last: MIN_KEPT, daily: days}
 }
 

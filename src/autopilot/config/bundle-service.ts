@@ -9,6 +9,7 @@ import {CLUSTER_EXPORT, isInCluster, storesFiles} from '../core/settings/target.
 export function exportService(settings: AutopilotSettings, stateFolder: string): ServiceSettings {
   const service = {name: CLUSTER_EXPORT, type: CLUSTER_EXPORT, backup: true, paths: [], exclude: []}
   if (storesFiles(settings.backup) && !mayBeOnNodes(settings)) return service
+
   const {retention, schedule} = settings.backup
   const root = path.join(stateFolder, 'exports')
   const primary: BackupSettings = {schedule, retention, root, backend: 'files', compression: 'none', nodePaths: {}}
@@ -23,6 +24,7 @@ function mayBeOnNodes({backup, guests, services}: AutopilotSettings): boolean {
   if ((backup.repository ?? backup.storage ?? backup.fallbackStorage ?? backup.server ?? backup.path) !== undefined) {
     return false
   }
+
   const stored = services.filter((service) => service.backup)
   const hasGuests = guests !== undefined || stored.some((service) => service.storage === undefined)
   return hasGuests && stored.every((service) => isInCluster(service))

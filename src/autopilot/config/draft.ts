@@ -139,6 +139,7 @@ const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
 function guestLines(service: AutopilotDraft['services'][number]): string[] {
   const {hasHelperScript, isExcluded, name, packages, storage, type, vmid} = service
   if (isExcluded || storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
+
   const example = inline({name, type, vmid, update: {strategy: 'helper-script'}})
   return hasHelperScript ? [`  #- ${example}  # ${HELPER_SCRIPT_WARNING}`] : []
 }
@@ -183,6 +184,7 @@ export function hostedLines(hosted: readonly FoundService[], taken: Set<string>)
     const plain = validName(name, type)
     let unique = plain
     for (let count = 2; taken.has(unique); count++) unique = `${plain}-${count}`
+
     taken.add(unique)
     const own = nameSetting !== undefined && unique !== name && {[nameSetting]: name}
     return inline({name: unique, type, ...defined({host}), ...settings, ...own, ...options, ...defined({consistency})})
@@ -211,6 +213,7 @@ export async function servicesOnHosts(
       setup,
     )
     if (services.isErr()) return err(services.error)
+
     found.set(host, services.value)
   }
 

@@ -22,6 +22,7 @@ interface Services {
  */
 export function withServices(before: string, lines: readonly string[], section = 'services'): string {
   if (lines.length === 0) return before
+
   const {items, keyEnd, text} = servicesIn(before, section)
   const [first] = items
   const indent = first === undefined ? `${indentAt(text, keyEnd ?? 0)}  ` : indentAt(text, first.start)
@@ -29,6 +30,7 @@ export function withServices(before: string, lines: readonly string[], section =
   const added = lines.map((line) => `${indent}- ${line}${end}`).join('')
   const start = text === '' || text.endsWith('\n') ? text : `${text}${end}`
   if (keyEnd === undefined) return `${start}${section}:${end}${added}`
+
   const at = nextLine(start, items.at(-1)?.end ?? keyEnd)
   return `${start.slice(0, at)}${added}${start.slice(at)}`
 }
@@ -41,6 +43,7 @@ export function withoutService(before: string, name: string, remark: string): st
   const {items, text} = servicesIn(before)
   const item = items.find((candidate) => candidate.name === name)
   if (item === undefined) return before
+
   const indent = indentAt(text, item.start)
   const [from, to] = [text.lastIndexOf('\n', item.start) + 1, nextLine(text, item.end)]
   const lines = text.slice(from, to).split(/(?<=\n)/)
@@ -56,6 +59,7 @@ function servicesIn(text: string, section = 'services'): Services {
   const document = parseDocument(text, {keepSourceTokens: true, merge: true})
   const root: unknown = document.contents
   if (!isMap(root)) return {text, items: []}
+
   const global: unknown = root.get('global', true)
   const map = [root, global].filter((node): node is YAMLMap => isMap(node)).find((node) => node.has(section))
   const key = map?.items.find((pair) => isScalar(pair.key) && pair.key.value === section)?.key
@@ -74,6 +78,7 @@ function servicesIn(text: string, section = 'services'): Services {
       section,
     )
   }
+
   const tokens = isSeq(seq) && seq.srcToken?.type === 'block-seq' ? seq.srcToken.items : []
   const items = (isSeq(seq) ? seq.items : []).flatMap((item, index): Item[] => {
     const dash = tokens[index]?.start.find(({type}) => type === 'seq-item-ind')

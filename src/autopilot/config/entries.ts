@@ -58,10 +58,12 @@ export function prepareEdit(
             hint: 'Run the command again',
           })
         }
+
         for (const {after, file} of changed) {
           if (emptied.includes(file)) fs.rmSync(file)
           else overwriteConfig(file, after, environment)
         }
+
         return ok()
       })
     return ok({files: changed.map(({file}) => file), texts: edits.map(({after}) => after), save})
@@ -96,6 +98,7 @@ export function renameService(before: string, from: string, to: string, storedAs
     let text = before
     for (const path of referencesTo(from, values)) text = yield* replaceAt(text, path, to)
     if (entry === undefined) return ok(text)
+
     text = yield* replaceAt(text, [...entry, 'name'], to)
     if (to === storedAs) return removeAt(text, [...entry, 'stored_as'])
     if (valueAt(values, [...entry, 'stored_as']) !== undefined) return ok(text)
@@ -108,6 +111,7 @@ function referencesTo(name: string, value: unknown, path: Path = []): Path[] {
   if (value === name) return REFERENCE_KEYS.test(keys.join('.')) ? [path] : []
   // Only a plugin knows what its options mean.
   if (typeof value !== 'object' || value === null || keys.at(-1) === 'options') return []
+
   const entries = Array.isArray(value) ? [...value.entries()] : Object.entries(value)
   return entries.flatMap(([key, inner]) => referencesTo(name, inner, [...path, key]))
 }

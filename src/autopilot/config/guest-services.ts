@@ -19,6 +19,7 @@ export function guestServices(
   {except, guests}: Pick<RawCommon, 'except' | 'guests'>,
 ): {readonly listed: ReadonlyMap<string, KnownGuest>; readonly unlisted: readonly KnownGuest[]} {
   if (guests === undefined) return {listed: new Map(), unlisted: []}
+
   const isLeftOut = exceptMatcher(except)
   const listed = listedGuests(known, services)
   const covered = new Set(listed.values())

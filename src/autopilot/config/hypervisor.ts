@@ -23,5 +23,6 @@ export function replaceMachineSettings(document: Document, hypervisor: RawHyperv
       .filter((path) => document.hasIn(path))
   const [first] = pathsOf('hypervisor', 'hypervisor_host')
   if (first !== undefined) document.setIn([...first.slice(0, -1), 'hypervisor'], hypervisor)
+
   for (const path of pathsOf('hypervisor_host', 'state_dir', 'log_file', ...UNUSED_PASSWORDS)) document.deleteIn(path)
 }

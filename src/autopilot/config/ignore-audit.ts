@@ -50,6 +50,7 @@ export async function planAuditIgnore(
       hint: prose`${byHand}. Then run: ${homelab`autopilot deploy`}`,
     })
   }
+
   // A change would end the approval of a project file.
   if (project) return fail('refused', `the context ${name} comes from the project file ${file}`, {hint: byHand})
   if (file === undefined) {
@@ -57,6 +58,7 @@ export async function planAuditIgnore(
       hint: prose`To save it as a context: ${homelab`auth login`}`,
     })
   }
+
   return ok({finding, context: {file, name}, entries})
 }
 

@@ -105,6 +105,7 @@ function effectOf(finding: StoredFinding, setting: IgnoreRule['setting'], subjec
   if (setting === 'volatile') {
     return `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
   }
+
   return finding.code === 'component-empty'
     ? `The present contents of ${inline(pathOfSubject(subject))} will be accepted. If it is emptied or replaced again, that will be reported.`
     : `The absence of ${inline(subject)} from the backups of ${finding.service} will no longer be reported.`
@@ -128,6 +129,7 @@ export function previewIgnore(
         hint: prose`Add ${plan.line} to the service ${plan.service.name} with ${homelab`autopilot edit`}. Then run: ${homelab`autopilot deploy`}`,
       })
     }
+
     yield* checkEditable(file, environment)
     const edited = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
     const guests = settings.guests === undefined ? [] : state.guests()
@@ -148,6 +150,7 @@ export function applyIgnore(
   return changeConfig(autopilot.settings.file, environment, () =>
     previewIgnore(autopilot, plan, environment).map(({file, text}) => {
       if (!plan.isListed) overwriteConfig(file, text, environment)
+
       for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
       return file
     }),

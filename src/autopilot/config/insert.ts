@@ -85,10 +85,13 @@ export function removeAt(text: string, path: Path): Result<string, Failure> {
 
   const parent = nodeAt(text, parentPath)
   if (!isMap(parent) && !isSeq(parent)) return notEditable(path)
+
   const index = isSeq(parent) ? Number(path.at(-1)) : parent.items.findIndex(({key}) => String(key) === path.at(-1))
   if (parent.items[index] === undefined) return notEditable(path)
+
   const isLast = parent.items.length === 1
   if (isLast && (parent.flow || parentPath.length === 1)) return removeAt(text, parentPath)
+
   const [start, end] = spanOf(text, parent, index)
   const after = text.slice(0, start) + text.slice(end)
   if (!isLast) return checkEdit(after, wanted, path)
@@ -103,6 +106,7 @@ function spanOf(text: string, {flow, items}: YAMLMap | YAMLSeq, index: number): 
   const [previous, item, next] = [items[index - 1], items[index], items[index + 1]]
   const startOf = (entry: unknown): number => rangeOf(isPair(entry) ? entry.key : entry)[0]
   if (flow) return next === undefined ? [contentEnd(previous), contentEnd(item)] : [startOf(item), startOf(next)]
+
   const first = isPair(item) ? startOf(item) : text.lastIndexOf('-', startOf(item) - 1)
   const lineStart = first - columnOf(text, first)
   // The first key of a list item shares its line with the dash, which must stay.
@@ -130,8 +134,10 @@ function nodeAt(text: string, [index, ...keys]: Path): unknown {
 /** Returns a copy of the parsed config with another value at an existing path. `undefined` removes the value. */
 function withReplaced(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
   if (key === undefined) return value
+
   const inner = withReplaced(valueAt(root, [key]), rest, value)
   if (Array.isArray(root)) return inner === undefined ? root.toSpliced(Number(key), 1) : root.with(Number(key), inner)
+
   const {[key]: _, ...others} = root as Container
   return inner === undefined ? others : {...others, [key]: inner}
 }
@@ -157,6 +163,7 @@ export function valueAt(root: unknown, path: Path): unknown {
  */
 function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
   if (key === undefined) return Array.isArray(root) ? root.concat(value) : value
+
   const inner = withValue(valueAt(root, [key]), rest, value)
   return Array.isArray(root) ? root.with(Number(key), inner) : {...(root as Container), [key]: inner}
 }
@@ -175,6 +182,7 @@ export function servicePath(documents: readonly unknown[], name: string): Path |
     const list = valueAt(documents, path)
     return Array.isArray(list) ? list.map((_, index) => [...path, index]) : []
   }
+
   const candidates = documents.flatMap((_, index) => [
     [index],
     ...itemsAt([index]),
@@ -192,12 +200,14 @@ function insertInto(text: string, node: unknown, path: Path, value: unknown): st
   const [key, ...rest] = path
   if (isSeq(node)) {
     if (key !== undefined) return insertInto(text, node.items[Number(key)], rest, value)
+
     // Format the items as a list, because commas and brackets need quotes only there.
     const items = inline([value].flat()).slice(1, -1)
     return node.flow ? appendInline(text, node, items) : appendLines(text, node, blockLines([], value))
   }
 
   if (!isMap(node) || key === undefined) return undefined
+
   const pair = node.items.find((item) => isScalar(item.key) && item.key.value === key)
   if (pair === undefined) {
     if (!node.flow) return appendLines(text, node, blockLines(path, value))
@@ -250,6 +260,7 @@ function insertLines(text: string, position: number, column: number, lines: read
 function contentEnd(item: unknown): number {
   if ((isMap(item) || isSeq(item)) && !item.flow) return contentEnd(item.items.at(-1))
   if (isNode(item)) return rangeOf(item)[1]
+
   const {key, value} = item as Pair
   const [start, end] = rangeOf(value)
   return start === end ? rangeOf(key)[1] + 1 : contentEnd(value)

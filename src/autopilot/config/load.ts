@@ -113,9 +113,11 @@ export function loadAutopilot(
 function load(environment: AppEnvironment, options: AutopilotOptions): Result<AutopilotSettings, Failure> {
   const file = findAutopilotFile(environment, options)
   if (file.isErr()) return err(file.error)
+
   const approved = approvedProject(file.value, environment)
   const source = approved?.locate() ?? file
   if (source.isErr()) return err(source.error)
+
   const text = options.text === undefined ? read(file.value, source.value, environment) : ok(options.text)
   const parse = (crossChecks: (value: unknown) => Violation[]): Result<RawAutopilot, ConfigProblem[]> =>
     text.andThen((content) =>
@@ -139,6 +141,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   })
   const problems = [main, ...more].flatMap((result): ConfigProblem[] => (result.isErr() ? result.error : []))
   if (main.isErr() || problems.length > 0) return err(invalid(problems))
+
   const listed = autopilotSettings(
     main.value,
     more.flatMap((services) => services.unwrapOr([])),
@@ -195,8 +198,10 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     ...(located?.isErr() === true ? located.error : []),
   ]
   if (all.length > 0) return err(invalid(all))
+
   const {guests} = options
   if (areAll || guests === undefined) return ok(settings)
+
   const unknown = dependencyProblems(settings.monitoring.services)
   const unused = unusedExcept(guests, top)
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
@@ -212,11 +217,13 @@ function copyProblems({copies, services, skipped}: AutopilotSettings): string[] 
     if ((repository ?? root ?? server ?? storage) === undefined) {
       return [`the destination ${destination.name} has no root, repository or storage`]
     }
+
     return (destination.services ?? []).flatMap((name) => {
       const service = services.find((other) => other.name === name)
       if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name)) {
         return [`the destination ${destination.name} lists ${name}, which is not a service in the config file`]
       }
+
       const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
       return isPossible
         ? []
@@ -272,10 +279,12 @@ export function findAutopilotFile(
 ): Result<string, Failure> {
   const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
   if (named !== undefined) return ok(path.resolve(environment.cwd, named))
+
   const projectFile = path.join(environment.cwd, AUTOPILOT_FILE)
   const own = newAutopilotFile(environment, undefined)
   const hasProjectFile = isFile(projectFile) && projectFile !== own
   if (hasProjectFile && approvedDigest(projectFile, environment) !== undefined) return ok(projectFile)
+
   const found = [own, path.join(SYSTEM_FOLDER, AUTOPILOT_FILE), existingText(recoveryPointer(environment)) ?? ''].find(
     (candidate) => fs.existsSync(candidate),
   )
@@ -298,6 +307,7 @@ export function findAutopilotFile(
 export function rememberRecoveryFile(environment: AppEnvironment, file: string | undefined): void {
   const pointer = recoveryPointer(environment)
   if (file === undefined) return fs.rmSync(pointer, {force: true})
+
   fs.mkdirSync(path.dirname(pointer), {recursive: true, mode: 0o700})
   replaceFile(pointer, file, environment.unique())
 }

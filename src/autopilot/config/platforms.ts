@@ -10,6 +10,7 @@ import type {RawService} from './schema.js'
 export function platformOf(service: RawService, services: readonly RawService[]): Platform | undefined {
   const kind = kindOf(service)
   if (kind.platform !== undefined || !('host' in kind.settings)) return undefined
+
   const server = services.find(
     (other) => kindOf(other).platform !== undefined && machineOf(other) === machineOf(service),
   )

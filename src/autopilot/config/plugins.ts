@@ -45,6 +45,7 @@ function findPlugin(name: string, {approved, file, uid}: Project): Result<string
   const beside = (config: string): string => path.join(path.dirname(config), FOLDER, name)
   return (approved?.locate() ?? ok(file)).andThen((source) => {
     if (pluginFileProblems(beside(source), uid).length === 0) return ok(fs.realpathSync(beside(source)))
+
     // Plugins run from a saved copy that the user has approved. Report problems against the original file instead,
     // because that is the one the user can fix.
     const problems = pluginFileProblems(beside(file), uid)
@@ -60,8 +61,10 @@ function pluginFileProblems(file: string, uid: number | undefined): ConfigProble
   if (!fs.existsSync(file)) {
     return [{file, message: 'does not exist', remedy: 'create the plugin file, or correct the plugin name'}]
   }
+
   const problems = [...guardFolder(path.dirname(file), uid), ...guardFile(file, uid)]
   if (problems.length > 0) return problems.slice(0, 1)
+
   // Windows has neither user IDs nor an executable bit.
   const isExecutable = uid === undefined || (fs.statSync(file).mode & 0o111) !== 0
   return isExecutable ? [] : [{file, message: 'is not executable', remedy: runOn('this-computer')`chmod +x ${file}`}]

@@ -32,6 +32,7 @@ export async function refreshText(
   for (const name of gone) {
     const without = withoutService(text, name, `${name} was deleted from the cluster:`)
     if (without === text || !(await isValid(without))) continue
+
     text = without
     removed.push(name)
   }

@@ -48,8 +48,10 @@ export function checkEditable(file: string, environment: AppEnvironment): Result
   if (!isFile(file)) {
     return fail('not-found', `${file} does not exist`, {hint: prose`To create it: ${homelab`autopilot init`}`})
   }
+
   try {
     if (approvedProject(file, environment)?.isCurrent === false) return err(changedSinceApproval(file))
+
     fs.accessSync(path.dirname(fs.realpathSync(file)), fs.constants.W_OK)
     return decodeText(fs.readFileSync(file), file)
   } catch (error) {
@@ -115,8 +117,10 @@ export function replaceConfig(
         hint: 'Run the command again',
       })
     }
+
     if (expected === undefined) replaceFile(file, text, environment.unique())
     if (expected === undefined || expected === text) return ok(undefined)
+
     const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
     const backupFile = `${file}.${time}Z.bak`
     fs.copyFileSync(file, backupFile)

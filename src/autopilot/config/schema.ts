@@ -697,11 +697,14 @@ export function keysAt(schema: $ZodType, path: readonly PropertyKey[]): readonly
   if (def.type === 'union') {
     return [...new Set((def['options'] as $ZodType[]).flatMap((option) => keysAt(option, path)))]
   }
+
   if (/^(?:nullable|optional)$/.test(def.type) && inner !== undefined) return keysAt(inner, path)
+
   const [key, ...rest] = path
   if (def.type === 'object') {
     const shape = def['shape'] as Readonly<Record<string, $ZodType>>
     if (key === undefined) return Object.keys(shape)
+
     const next = shape[String(key)]
     return next === undefined ? [] : keysAt(next, rest)
   }

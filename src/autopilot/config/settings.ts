@@ -436,6 +436,7 @@ function drillsOf(
     ...(target !== undefined && {targetMs: durationMs(target, 0)}),
     steps: steps.map((step) => {
       if (typeof step === 'string') return step
+
       const named = [step.restore].flat().flatMap((selected) => (selected === 'all' ? stored : selected))
       return {
         restore: inDependencyOrder(named, needs).filter(
@@ -467,6 +468,7 @@ function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContex
   if (strategy === 'compose' || strategy === 'unraid') {
     return {...common, strategy, ...(raw.backup === false && {backup: false})}
   }
+
   if (strategy === 'helper-script') return {...common, strategy, ...defined({check: optionalWords(check)})}
   if (strategy === 'plugin') return {...common, strategy, plugin: pluginOf(raw, reading, own)}
   return strategy === 'script'
@@ -498,6 +500,7 @@ function channelOf(
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
   // Subscribing to failed backups also subscribes the channel to backup warnings, such as suspected data loss.
   if (on.has('backup_failed')) on.add('backup_notice')
+
   const kind = CHANNELS.find((candidate) => candidate.type === type)!
   const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {
     const read = isSecret(setting) ? secretOf(settings, key, reading) : undefined

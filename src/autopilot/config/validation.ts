@@ -57,6 +57,7 @@ export function checkFile(value: unknown): Violation[] {
 function shortFormViolations(settings: Fields, at: readonly PropertyKey[]): Violation[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
+
   const message = `this setting cannot be combined with hypervisor.${other}`
   return [{path: [...at, 'hypervisor_host'], message, remedy: 'remove one of the two settings'}]
 }
@@ -86,6 +87,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   const service: Fields = withoutPreset(fieldsOf(value))
   const kind = SERVICES.find((candidate) => candidate.type === service['type'])
   if (kind === undefined) return []
+
   const violations: Violation[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
       path: [...at, key],
@@ -105,9 +107,11 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
       remedy: 'remove it',
     })
   }
+
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}
   const needsPlugin = 'plugin' in kind.settings
   if (needsPlugin && !('plugin' in service)) violations.push({path: [...at, 'plugin'], ...noPlugin})
+
   const users = [
     {user: fieldsOf(service['update']), location: ['update']},
     ...listOf(service['health_checks']).map((check, index) => ({
@@ -123,6 +127,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
     if (kindOf({type: String(check['type'])}) !== command || 'command' in check !== 'script' in check) continue
+
     const isMissing = !('command' in check)
     violations.push({
       path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
@@ -145,6 +150,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
       remedy: 'add the command that installs the update',
     })
   }
+
   if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
     const remedy = 'use type: lxc, or strategy: script'
     violations.push({
@@ -201,6 +207,7 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[
       remedy: `add the path of the database files${hasDump ? ', or set "server"' : ''}`,
     })
   }
+
   return violations
 }
 
@@ -287,6 +294,7 @@ function variableViolations(value: unknown, at: readonly PropertyKey[]): Violati
 /** Finds secrets that have more than one source, such as both `password` and `password_file`. */
 function secretViolations(value: unknown, at: readonly PropertyKey[]): Violation[] {
   if (Array.isArray(value)) return value.flatMap((item, index) => secretViolations(item, [...at, index]))
+
   const fields = fieldsOf(value)
   return [
     ...SECRETS.flatMap((name) => {

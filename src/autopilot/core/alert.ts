@@ -63,6 +63,7 @@ export function healthStep(subject: Monitored): NextStep {
   if (service !== undefined) return nextStep('To see more', homelab`autopilot check ${service}`)
   if (CLUSTER.has(subject.kind)) return nextStep('To see more', homelab`doctor`)
   if (subject.kind === 'folder') return nextStep('To see more', homelab`autopilot estimate`)
+
   const isChecked = ['docker', 'internet', 'memory'].includes(subject.kind)
   return nextStep('To see more', isChecked ? homelab`autopilot check` : homelab`autopilot validate`)
 }
@@ -126,6 +127,7 @@ function overwritesNothing(words: readonly Token[]): boolean {
 export function asStep(sentence: Prose): NextStep | undefined {
   const [purpose, line, ...rest] = partsOf(sentence)
   if (typeof purpose !== 'string' || namesProgram(purpose) || typeof line !== 'object') return undefined
+
   const isSingle = line.commands.length === 1 && rest.every((part) => part === '.')
   return isSingle && line.commands[0]?.[0] === 'homelab' ? new Advice([purpose.trimStart(), line]) : undefined
 }

@@ -117,6 +117,7 @@ export function lowSpaceProblem(root: string, newest: readonly string[]): string
     if (free < needed * GROWTH) {
       return `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
     }
+
     return free < blocks * bsize * MIN_FREE_SHARE ? `almost full: only ${formatSize(free)} are free` : undefined
   } catch {
     // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.

@@ -36,9 +36,11 @@ export class KnownIds<T> {
   set({installation: {destinationsFile, folderUse}, state}: Autopilot, key: string, value: T): void {
     this.#stored.set(state, key, value)
     if (destinationsFile === undefined || folderUse === 'read') return
+
     const contents = read(destinationsFile)
     const values = contents[this.name]
     if (JSON.stringify(values?.[key]) === JSON.stringify(value)) return
+
     const written = Result.fromThrowable(write)(destinationsFile, {...contents, [this.name]: {...values, [key]: value}})
     ignoreFailure(written, 'the state database has the value too')
   }

@@ -59,6 +59,7 @@ export function openMarkedFolder(
     if (id === undefined && ADOPTED_DISKS.get(autopilot, root) !== undefined) {
       return err(wrongDiskFailure(root, destination))
     }
+
     if (id === undefined) yield* requireMounted(root, destination)
     if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
     if (id !== undefined && mayWrite) recordMarkerId(root, id, autopilot)
@@ -82,6 +83,7 @@ export function adoptFolder(root: string, autopilot: Autopilot): ResultAsync<voi
     if (autopilot.installation.folderUse === 'read') {
       return fail('refused', `cannot set up ${root} as a backup folder: this command is read-only`)
     }
+
     yield* await autopilot.part(FolderProbes).probe(root)
     yield* attempt(root, 'write to', () => removeInvalidMarker(root))
     const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))
@@ -186,6 +188,7 @@ function createMarker(folder: SharedFolder): string {
     // Another process may have just created the marker file that identifies this folder. If so, use the ID that it
     // wrote.
     if (codeOf(error) === 'EEXIST') return folder.readText(DESTINATION_MARKER, MAX_MARKER_BYTES).trim()
+
     throw error
   }
 }
@@ -196,6 +199,7 @@ function removeInvalidMarker(root: string): void {
       markerIn(folder)
     } catch (error) {
       if (!(error instanceof UnexpectedEntry)) throw error
+
       folder.remove(DESTINATION_MARKER)
     }
   })
@@ -230,6 +234,7 @@ function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): R
   return Result.fromThrowable(work, (error) => {
     const code = codeOf(error) ?? ''
     if (DISCONNECTED.has(code)) return unreachable(root)
+
     const kind = code === 'ENOSPC' || code === 'EDQUOT' ? 'no-capacity' : 'refused'
     const takeOver = code === 'EACCES' && action === 'read' ? ownerHint(root) : undefined
     return failure(kind, `cannot ${action} ${root}: ${(error as Error).message}`, {
@@ -247,6 +252,7 @@ function ownerHint(root: string): Prose | undefined {
   const ownerMay = (file: string, bits: number): boolean => (fs.statSync(file).mode & bits) === bits
   if (!fs.existsSync(root) || !ownerMay(root, 0o500)) return undefined
   if (fs.existsSync(marker) && !ownerMay(marker, 0o400)) return undefined
+
   // `chown -R` does not follow a symbolic link.
   const command = runOn('this-computer')`sudo chown -R "$(id -u)" ${fs.realpathSync(root)}`
   return prose`The folder belongs to another user. If it holds only your own files, take it over: ${command}`

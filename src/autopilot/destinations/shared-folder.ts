@@ -76,6 +76,7 @@ export class SharedFolder {
       return SharedFolder.#walk(root, subfolders, false)
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined
+
       throw error
     }
   }
@@ -97,6 +98,7 @@ export class SharedFolder {
 
   close(): void {
     if (this.#descriptor !== undefined) fs.closeSync(this.#descriptor)
+
     this.#descriptor = undefined
   }
 
@@ -132,6 +134,7 @@ export class SharedFolder {
       const stats = fs.fstatSync(descriptor)
       this.#requireFile(name, stats)
       if (stats.size > maxBytes) throw new UnexpectedEntry(`${this.pathOf(name)} is too large to read`)
+
       const content = Buffer.alloc(stats.size)
       return content.subarray(0, fs.readSync(descriptor, content, 0, stats.size, 0)).toString()
     } finally {
@@ -144,6 +147,7 @@ export class SharedFolder {
     const file = await this.#openFile(name, O_RDONLY)
     try {
       if (options.fromMedium === true) await dropCache(file)
+
       yield* chunksOf(file, this.pathOf(name), options)
     } finally {
       await file.close()
@@ -191,6 +195,7 @@ export class SharedFolder {
    */
   async reopenFile(name: string): Promise<FileHandle | undefined> {
     if (this.stat(name)?.isFile() !== true) return undefined
+
     // Create a test file to find out which owner and mode new files get here. FAT and SMB mounts override both.
     const probe = `${name}.${randomBytes(4).toString('hex')}${UNFINISHED}`
     this.createText(probe, '')
@@ -198,8 +203,10 @@ export class SharedFolder {
     this.remove(probe)
     const file = await this.#openFile(name, O_RDWR).catch(() => undefined)
     if (file === undefined) return undefined
+
     const {mode, nlink, size, uid} = await file.stat()
     if (size > 0 && nlink === 1 && uid === expected?.uid && mode === expected.mode) return file
+
     await file.close()
     return undefined
   }
@@ -212,6 +219,7 @@ export class SharedFolder {
   /** Unlinks a file or link. Missing entries and folders are ignored. */
   remove(name: string): void {
     if (this.stat(name)?.isDirectory() !== false) return
+
     try {
       this.#at(name, (entry) => fs.unlinkSync(entry))
     } catch (error) {
@@ -244,6 +252,7 @@ export class SharedFolder {
     }
 
     if (this.stat(name)?.isDirectory() === false) throw new UnexpectedEntry(`${this.pathOf(name)} is not a folder`)
+
     const descriptor = this.#at(name, (folder) => fs.openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW))
     return new SharedFolder(this.pathOf(name), descriptor)
   }
@@ -271,6 +280,7 @@ export class SharedFolder {
     if (name === '' || name === '..' || name.includes('/')) {
       throw new UnexpectedEntry(`${JSON.stringify(name)} is not a file name`)
     }
+
     try {
       return use(`${this.#anchor}/${name}`)
     } catch (error) {
@@ -302,6 +312,7 @@ export async function* chunksOf(file: FileHandle, name: string, options: ReadOpt
     for (let filled = 0; filled < chunk.length;) {
       const {bytesRead} = await file.read(chunk, filled, chunk.length - filled, offset + filled)
       if (bytesRead === 0) throw new UnexpectedEntry(`the file ${name} is shorter than expected`)
+
       filled += bytesRead
     }
 

@@ -54,6 +54,7 @@ export class SigningKey {
     }
 
     if (!fs.existsSync(file)) return undefined
+
     const seed = Buffer.from(fs.readFileSync(file, 'utf8').trim(), 'base64url')
     if (seed.length !== 32) throw new Error(`${file} is not a backup signing key`)
     return importKey(seed.toString('base64url'))
@@ -67,6 +68,7 @@ export class SigningKey {
   check(manifest: object, signature: unknown): Trust {
     const [id, value = ''] = typeof signature === 'string' ? signature.split('.') : []
     if (id !== this.id) return 'unsigned'
+
     const isSigned = verify(null, textOf(manifest), createPublicKey(this.#private), Buffer.from(value, 'base64url'))
     return isSigned ? 'signed' : 'changed'
   }

@@ -40,8 +40,10 @@ export function observeCertificates(
     const subject = certificateOf(service, check)
     const isUnread = problem !== undefined && certificates.length === 0
     if (subject === undefined || isUnread) continue
+
     const warning = observed.get(subject.name)?.problem ?? certificates.find((text) => text !== undefined)
     if (warning === undefined && !health.last().has(subject.name)) continue
+
     observed.set(subject.name, {
       ...subject,
       event: 'certificate_expiring',
@@ -58,6 +60,7 @@ export function observeCertificates(
 export function dropUnwatchedCertificates(autopilot: Autopilot, known: Iterable<Monitored>): void {
   const certificates = [...known].filter(({kind}) => kind === 'certificate')
   if (certificates.length === 0) return
+
   const watched = watchedCertificates(autopilot.settings.monitoring.services)
   const unwatched = certificates.filter(({name}) => !watched.has(name))
   autopilot.health.forget(unwatched)

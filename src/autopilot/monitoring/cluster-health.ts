@@ -75,6 +75,7 @@ export class ClusterHealth extends Service {
   private async stoppedForBackup(guests: readonly Guest[]): Promise<number[]> {
     const locked = guests.filter(({lock, status}) => lock === 'backup' && status !== 'running')
     if (locked.length === 0) return []
+
     const tasks = await this.pve.repository(TaskRepository).recent().unwrapOr([])
     const busyNodes = tasks.filter(({state, type}) => type === 'vzdump' && state === 'running').map(({node}) => node)
     return locked.filter(({node}) => busyNodes.includes(node)).map(({vmid}) => vmid)
@@ -86,6 +87,7 @@ export class ClusterHealth extends Service {
   private async withForecast(entry: NodeStorage, minUsage: number): Promise<GrowingStorage> {
     const {node, storage, totalBytes = 0, usedBytes = 0} = entry
     if (usedBytes < totalBytes * minUsage || totalBytes === 0) return entry
+
     const key = `${node}/${storage}`
     const now = this.clock.now()
     let known = this.#forecasts.get(key)

@@ -29,9 +29,11 @@ const DEPLOY_STEP = nextStep(
 export function isGone({key, kind}: Monitored, {nodes, skipped = [], storages, unavailable}: ClusterFacts): boolean {
   const isNode = kind === 'node' || kind === 'capacity'
   if (!isNode && kind !== 'storage') return false
+
   const [node = '', storage] = key.split('/')
   const known = nodes.find((member) => member.node === node)
   if (isNode || (storage !== undefined && known === undefined)) return known === undefined
+
   // Treat a missing storage as removed only if its nodes are online, because Proxmox VE does not list the storages of
   // an offline node.
   const isComplete = storage === undefined ? nodes.every(({status}) => status === 'online') : known?.status === 'online'
@@ -53,6 +55,7 @@ export function clusterObservations(
       for (const entry of unavailable) {
         unavailableOn.set(storageKey(entry), [...(unavailableOn.get(storageKey(entry)) ?? []), entry.node])
       }
+
       const reported = new Set([...storages, ...unavailable].map(storageKey))
       const unknown = new Map(skipped.map((entry) => [storageKey(entry), entry.node]))
       return [
@@ -92,6 +95,7 @@ export function clusterObservations(
           const {daysLeft = Number.POSITIVE_INFINITY, totalBytes = 0, usedBytes = 0} = entry
           const key = storageKey(entry)
           if (unavailableOn.has(key)) return []
+
           const [full] = fullStorages([entry])
           const soon = daysLeft < MIN_DAYS_LEFT ? `the storage will be full in ${Math.ceil(daysLeft)} days` : undefined
           const problem = full === undefined ? soon : `${full.message}, ${String(full.evidence)}`

@@ -28,6 +28,7 @@ export function currentHealth(
     if (kind === 'component' && !checked.has(serviceOf(health)!)) return []
     if (kind === 'certificate' && !certificates.has(name)) return []
     if (state !== 'up') return [health]
+
     const unknown = {kind, key, name, checkedAt, since: checkedAt, state: 'unknown', count: 0} as const
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
@@ -53,6 +54,7 @@ export function currentHealth(
  */
 function withComponentProblems(health: Health, all: readonly Health[]): Health {
   if (health.kind !== 'service' || health.problem !== undefined) return health
+
   const problems = all
     .filter((other) => other.kind === 'component' && serviceOf(other) === health.key && other.state !== 'maintenance')
     .map(({problem}) => problem)

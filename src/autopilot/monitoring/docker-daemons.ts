@@ -20,6 +20,7 @@ export function dockerDaemons(services: readonly ServiceChecks[]): DockerDaemon[
     for (const check of service.checks) {
       const {command, host} = check as Partial<CommandCheck>
       if (check.type !== 'compose' && command?.[0] !== 'docker') continue
+
       const address = addressOf(host)
       daemons.set(address, {
         ...monitored('docker', address),
@@ -60,6 +61,7 @@ export async function observeDocker(
   const dependsOn = (shared ?? []).map((name) => monitored('service', name))
   const result: Observation = {...daemon, event: 'service_down', dependsOn, at}
   if (problem === undefined) return [result]
+
   const isExpected = names.every((name) => inMaintenance(monitored('service', name)))
   return [{...result, problem: isStopped ? DOCKER_DOWN_TEXT : problem, isExpected}]
 }

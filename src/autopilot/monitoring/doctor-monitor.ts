@@ -81,8 +81,10 @@ export class DoctorMonitor {
     // Skip the `homelab doctor` checks while the nodes are being upgraded, because mixed versions and maintenance mode
     // are expected then.
     if (state.updating().has(ALL_NODES)) return
+
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return
+
     const [login, ssh] = [await installation.login(), await installation.ssh()]
     const doctor = new DoctorService(pve.value, {timeoutMs: TIMEOUT_MS, login, ...defined({ssh})})
     const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
@@ -92,14 +94,17 @@ export class DoctorMonitor {
     const found = (await doctor.examine(selected)).filter(({code}) => !isDeployed || code !== 'permissions-missing')
     // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({code}) => code === 'server-unreachable')) return
+
     const failed = found.filter(({code}) => code === 'not-checked')
     // Retry the SMART check ahead of schedule only if it failed for all disks. Otherwise, one disk without SMART data
     // would cause constant retries that keep the other disks from sleeping.
     const isSmartFailed = failed.some(({check, part}) => check === 'smart' && part === undefined)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
+
     const unchecked = new Set([...failed.map(({check}) => check), ...CHECKS.filter((name) => !selected.includes(name))])
     const guests = await this.guestsFor(found)
     if (guests === undefined) unchecked.add('locks')
+
     state.transaction(() => this.report(found, unchecked, guests))
   }
 

@@ -19,6 +19,7 @@ export function daysUntilFull(points: readonly StoragePoint[], totalBytes: numbe
   for (const {time, usedBytes} of [...points].sort((a, b) => a.time - b.time)) {
     days.set(Math.floor(time / DAY_SECONDS), usedBytes)
   }
+
   const known = [...days]
   const rates = known
     .flatMap(([day, used], at) => known.slice(at + 1).map(([later, more]) => (more - used) / (later - day)))

@@ -9,6 +9,7 @@ const TIMEOUT_MS = 10_000
 export async function guestAddresses(autopilot: Autopilot, guest: Guest): Promise<string[]> {
   const cluster = await autopilot.cluster()
   if (cluster.isErr()) return []
+
   const found = await within(cluster.value.service(AddressService).find(guest), TIMEOUT_MS)
   return found.isOk() ? [...new Set(found.value.addresses.map(({address}) => address))] : []
 }

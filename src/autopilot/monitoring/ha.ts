@@ -11,6 +11,7 @@ const TIMEOUT_MS = 8000
 export async function haErrors(autopilot: Autopilot): Promise<Omit<HealthRow, 'since'>[]> {
   const pve = await autopilot.cluster()
   if (pve.isErr()) return []
+
   const doctor = new DoctorService(pve.value, {timeoutMs: TIMEOUT_MS, login: await autopilot.installation.login()})
   const findings = await doctor.examine(['ha'])
   return findings

@@ -30,6 +30,7 @@ export class LateResults<R> {
       async (item) => {
         const result = waitsForAll ? check(item) : (this.#running.get(item.name) ?? check(item))
         if (!waitsForAll) this.#running.set(item.name, result)
+
         const first = await Promise.race([result.then((value) => ({value})), late])
         if (first !== undefined) this.#running.delete(item.name)
         return ok<{readonly value: R} | undefined, Failure>(first ?? undefined)

@@ -96,10 +96,12 @@ export class Monitor {
     const rounds = repeat ? failureThreshold + successThreshold : 1
     for (let round = 0; round < rounds && open?.size !== 0; round++) {
       if (round > 0) await timing.sleep(RETRY_MS, signal)
+
       const waitMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
       const all = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs})
       // Discard the results of interrupted health checks.
       if (signal.aborted) break
+
       // Reload the stored health check results, because another process may have written newer ones.
       const known = newest(records.last(), checked.values())
       const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
@@ -150,6 +152,7 @@ export class Monitor {
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
+
       // The service is up, so end any mute that was set to last until it is healthy again. Keep a very recent mute,
       // because the user may be just about to take the service down.
       state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
@@ -160,6 +163,7 @@ export class Monitor {
   dropOutage(service: string): void {
     const {health} = this.autopilot
     if (health.last().get(service)?.state !== 'up') health.forget([monitored('service', service)])
+
     this.autopilot.part(Outbox).dismiss({topic: 'health', id: service})
   }
 
@@ -200,8 +204,10 @@ export class Monitor {
     if (unchecked.length > 0) {
       await this.stops.of(unchecked, ({name}) => reviewStop(this.autopilot, name), options.waitMs)
     }
+
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
+
     // When a service starts failing, the cause may be a dependency that still looks healthy in the cache. So recheck
     // the service and its dependencies without the cache.
     const {health, settings} = this.autopilot
@@ -210,6 +216,7 @@ export class Monitor {
       problem !== undefined && (known.get(name)?.state ?? 'up') === 'up'
     const failed = observed.filter((result) => isNew(result))
     if (failed.length === 0) return observed
+
     const all = settings.monitoring.services
     const concerned = all.filter(({name}) => failed.some((result) => isAbout(result, name)))
     const needed = withDependencies(concerned, all).map(({name}) => monitored('service', name))
@@ -285,6 +292,7 @@ export class Monitor {
     const daemons = dockerDaemons(autopilot.settings.monitoring.services)
     for (const known of autopilot.health.last().values()) {
       if (known.kind !== 'docker' || daemons.some(({name}) => name === known.name)) continue
+
       autopilot.health.forget([known])
       autopilot.part(Outbox).dismiss({topic: 'health', id: known.name})
     }
@@ -351,6 +359,7 @@ export class Monitor {
     const isKnown = context.cluster?.isOk() === true || checks.length === 0
     const {clusterAt: at = this.autopilot.timing.now()} = context
     if (guestHealth?.problem !== undefined && isKnown) return [{...service, ...guestHealth, dependsOn: needed, at}]
+
     const {outcomes, verdict} = await this.probeAll(checks, needed, context)
     const certificates = observeCertificates(this.autopilot, name, outcomes)
     const configured = this.autopilot.settings.services.find((candidate) => candidate.name === name)
@@ -360,6 +369,7 @@ export class Monitor {
 
   private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
     if (hasDeclaredStop(this.autopilot.state, name)) return this.stopped(monitored('external', name))
+
     const checks = external === undefined ? [] : [external]
     return {
       ...monitored('external', name),
@@ -407,6 +417,7 @@ export class Monitor {
     let left = uplink.length
     return new Promise((resolve) => {
       if (left === 0) resolve(undefined)
+
       for (const check of uplink) {
         void this.autopilot
           .part(Checker)
@@ -428,6 +439,7 @@ export class Monitor {
 
 function alertFor({event, fix, isFull, name, since, text: body}: HealthChange, subject: Monitored): Alert {
   if (event === 'service_recovered') return {event, name, body, since}
+
   const alert = {event, name, body, since, nextStep: fix ?? healthStep(subject)}
   if (subject.kind === 'folder' && body === NO_RESPONSE) return {...alert, title: 'not responding'}
   if (isFull) return {...alert, severity: 'critical', title: 'full'}
@@ -441,6 +453,7 @@ function newest(known: ReadonlyMap<string, Health>, results: Iterable<Health>): 
   for (const result of results) {
     if (!isOlder(result.checkedAt, all.get(result.name), result.checkedAt)) all.set(result.name, result)
   }
+
   return all
 }
 
@@ -479,6 +492,7 @@ export function withDependencies(
   for (const name of names) {
     for (const needed of all.find((service) => service.name === name)?.dependsOn ?? []) names.add(needed)
   }
+
   return all.filter(({name}) => names.has(name))
 }
 
@@ -522,6 +536,7 @@ function statusProblem(
   if (guest.status === 'unknown') {
     return {problem: `the state of ${label} is unknown, because node ${guest.node} does not report it`}
   }
+
   if (stoppedForBackup.includes(guest.vmid)) return {problem: `${label} is stopped for its backup`, isExpected: true}
   return {problem: `${label} is ${guest.status}`}
 }

@@ -63,6 +63,7 @@ export async function reviewStop(
   const {state} = autopilot
   const stop = STOP.get(state, service)
   if (stop === undefined) return false
+
   const activity = await readActivity(autopilot, service)
   const hasRun =
     activity === undefined

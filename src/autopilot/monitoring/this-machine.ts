@@ -30,6 +30,7 @@ export async function observeThisMachine(autopilot: Autopilot): Promise<Observat
 function memoryProblem(): string | undefined {
   // On Linux, `freemem` is MemAvailable. On macOS it excludes the caches, so a healthy machine would appear full.
   if (os.platform() !== 'linux') return undefined
+
   const share = 1 - os.freemem() / os.totalmem()
   return share >= MAX_MEMORY ? `memory ${Math.floor(share * 100)}% full` : undefined
 }
@@ -48,6 +49,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
   const usersByDevice = new Map([[deviceOf('/'), [ownNode]]])
   for (const [root, targets] of byRoot) {
     if (root === undefined) continue
+
     const folder = monitored('folder', root)
     // The disk of a copy may be unplugged on purpose, and overdue copies have their own alert.
     const isCopy = !targets.some(({destination}) => destination.isPrimary)
@@ -55,11 +57,13 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
     if (isCopy && scans.every(({failure}) => failure !== undefined)) continue
     if (!(await isFolderResponsive(root))) {
       if (!isCopy) readings.push({...folder, dependsOn: [], problem: NO_RESPONSE})
+
       continue
     }
 
     const device = deviceOf(root)
     if (isCopy && device === undefined) continue
+
     const dependsOn = usersByDevice.get(device) ?? []
     usersByDevice.set(device, [...dependsOn, folder])
     const problem = lowSpaceProblem(root, newestArchives(autopilot, root, targets))
@@ -73,6 +77,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
 function dropFoldersExcept(autopilot: Autopilot, roots: readonly (string | undefined)[]): void {
   for (const result of autopilot.health.last().values()) {
     if (result.kind !== 'folder' || roots.includes(result.key)) continue
+
     autopilot.health.forget([result])
     autopilot.part(Outbox).dismiss({topic: 'health', id: result.name})
   }

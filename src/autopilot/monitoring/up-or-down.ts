@@ -73,9 +73,11 @@ export function evaluateHealth(
     const result = results.get(name)
     if (result?.isStopped) return true
     if (result !== undefined) return result.problem !== undefined && !isUnchecked(result)
+
     const {state = 'up'} = before.get(name) ?? {}
     return state !== 'up' && state !== 'unknown'
   }
+
   /**
    * Follows the chain of failed dependencies to the root cause of an outage. If all dependencies are healthy, the
    * failed service or node is itself the cause.
@@ -83,6 +85,7 @@ export function evaluateHealth(
   const rootOf = (failed: Monitored): RootCause => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
+
     // The storages of a node cannot be checked while the node cannot, which is one problem.
     const isFolded = result.kind === 'storage' && isUnchecked(result)
     const broken = result.dependsOn.find((dependency) => isFolded || fails(dependency))
@@ -144,10 +147,13 @@ function changeOf(
       },
     ]
   }
+
   if (current.state === 'unknown') {
     return [{event: 'check_failed', name: current.name, since: current.since, text: current.problem ?? ''}]
   }
+
   if (current.state !== 'down') return []
+
   const affected = [...all.values()]
     .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
     .map(({name}) => name)
@@ -178,8 +184,10 @@ function next(
   if (root.isExpected || rules.inMaintenance(observation) || rules.inMaintenance(root)) {
     return {state: 'maintenance', count: 0}
   }
+
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
+
   const count = (last?.state === 'failing' ? last.count : 0) + 1
   if (count < rules.failureThreshold) return {state: 'failing', count}
   return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}

@@ -36,6 +36,7 @@ export function explainingEvents(
   const events = before.slice(before.findLastIndex((turn) => isEnd(turn)) + 1).filter((turn) => !isMereWarning(turn))
   // An outage is confirmed some minutes after it began. One that began much later explains nothing.
   if (events[0] === undefined || (events[0].since ?? events[0].at) > at + CATCH_UP_MS) return []
+
   const catchUpMs = needsNightlyRun ? NIGHTLY_CATCH_UP_MS : CATCH_UP_MS
   return end === undefined || Math.abs(now - end.at) < catchUpMs ? events : []
 }

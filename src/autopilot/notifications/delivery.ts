@@ -75,6 +75,7 @@ export class Delivery {
       if (sent.isErr() && sent.error.kind === 'refused') {
         sent = await send(notifications.map((notification) => ({...notification, text: rejected, nextStep: rejected})))
       }
+
       // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
       if (sent.isErr() && sent.error.kind === 'partial') {
         partial = sent.error
@@ -83,6 +84,7 @@ export class Delivery {
         // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
         const isNew = notifications.every(({message: earlier}) => earlier === undefined)
         if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
+
         const waiting = due.map((notification) => notification.id)
         state.messages.update(channel.name, waiting, {notBefore: timing.now() + RETRY_MS})
         return sent.error
@@ -100,6 +102,7 @@ export class Delivery {
     const base = URL.parse(dashboardBaseUrl(this.autopilot) ?? '')
     // A phone cannot open a loopback address.
     if (base === null || isLoopbackUrl(base.href)) return undefined
+
     const names = new Set(notifications.map(({service}) => serviceInName(service.split('@')[0] ?? service)))
     const service = names.size === 1 ? services.find(({name}) => names.has(name)) : undefined
     // Use only the origin and path of the dashboard URL, because its login or query could contain a secret.

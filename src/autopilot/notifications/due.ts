@@ -76,6 +76,7 @@ export function dueMessage(
   const starts = changes.filter((turn) => !isEnd(turn))
   const [newest, changed, begun] = [turns.at(-1), changes.at(-1), starts.at(-1)]
   if (newest === undefined || changed === undefined || begun === undefined) return undefined
+
   const knownPhase = sent?.isCertain === true ? sent.phase : undefined
   const problems = turns.slice(turns.indexOf(begun)).filter((turn) => !isEnd(turn))
   const {title, topic} = kindOfEvent(begun.event)
@@ -98,6 +99,7 @@ export function dueMessage(
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }
+
   // The alert for a problem that `homelab doctor` detected says "Found" instead of "Since", because the problem may
   // have existed long before it was detected.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`

@@ -55,6 +55,7 @@ export class Outbox {
     const {isEnd = false, topic: eventTopic} = kindOfEvent(event)
     const topic = alert.topic ?? eventTopic
     if (topic === undefined) return this.announce(alert, settings.channels)
+
     const key = `${topic} ${id}`
     const known = state.messages.subject(key) ?? {key, turns: []}
     let informed: readonly Channel[] = []
@@ -136,6 +137,7 @@ export class Outbox {
       const due = this.claimDue()
       const channels = this.autopilot.settings.channels.filter(({name}) => due.some(({channel}) => channel === name))
       if (channels.length === 0) break
+
       const sent = await Promise.all(
         channels.map(async (channel) => {
           const own = due.filter((notification) => notification.channel === channel.name)
@@ -144,6 +146,7 @@ export class Outbox {
       )
       for (const {channel, problem} of sent) {
         if (problem !== undefined) failed.set(channel.name, problem.message)
+
         this.reportChannel(channel, problem)
       }
     }
@@ -197,6 +200,7 @@ export class Outbox {
     )
     // The failed backup may have reported the lock first.
     if (alert.event === 'backup_stale' && outages.some((outage) => isLockId(outage))) roots.push(`backup ${alert.name}`)
+
     const damage = alert.event === 'restore_test_failed' ? damageOf(alert.name, catalog.openFindings()) : []
     const causes = [...roots, ...damage.map(({id}) => `backup #${id}`)]
     if (causes.length === 0) return {}
@@ -245,15 +249,18 @@ export class Outbox {
     let isSettled = isOver(subject)
     const informed = settings.channels.filter((channel) => {
       if (name === nameOf(channel)) return false
+
       const {sent, waiting} = state.messages.about(key, channel.name)
       // Leave a notification alone while a process is sending it.
       if (waiting?.isHeld === true) return (isSettled = false)
+
       const isDoubtful = waiting?.message !== undefined
       const last = lastReceived(isDoubtful ? waiting : sent)
       // A failing channel gets no alerts about other failing channels, because both failures probably have the same cause.
       const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
       const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForCause(subject, channel))
       if (isSilent) isSettled = false
+
       const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules))
       const due = isEarly ? undefined : wanted
       const isSame = waiting !== undefined && waiting.phase === due?.phase
@@ -261,6 +268,7 @@ export class Outbox {
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text) {
         state.messages.rewrite(waiting, due, seen)
       }
+
       if (!isSame && due !== undefined) {
         id ??= randomUUID()
         state.messages.add({...due, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
@@ -293,6 +301,7 @@ export class Outbox {
     const isCovered = settings.channels.some((channel) => this.waitsForCause(subject, channel))
     if (until === undefined && !isCovered && !subject.key.startsWith('channel ')) return subject
     if (until === Infinity) state.messages.unmute(subject.name)
+
     const wasReported = settings.channels.some(({name}) => {
       const {phase = 'ends'} = state.messages.about(subject.key, name).sent ?? {}
       return phase !== 'ends'
@@ -308,6 +317,7 @@ export class Outbox {
       .waiting(0)
       .some((queued) => queued.channel === channel.name && queued.createdAt < since)
     if (failed?.details?.isBusy === true && !isOverdue) return
+
     // Track a rejected email recipient separately from a failed channel, so that the email channel can still report the
     // problem to its other recipients.
     const isPartial = failed?.kind === 'partial'
@@ -340,6 +350,7 @@ function nextAfter(last: SubjectChange | undefined, now: number): number {
 
 function lastReceived(notification: StoredNotification | undefined): LastReceived | undefined {
   if (notification?.phase === undefined) return undefined
+
   const {createdAt, isDoubtful = false, phase, seen = createdAt, sentAt} = notification
   return {at: seen, phase, sentAt: sentAt ?? createdAt, isCertain: sentAt !== undefined && !isDoubtful}
 }
@@ -350,6 +361,7 @@ function lastReceived(notification: StoredNotification | undefined): LastReceive
  */
 function wantedBy({on}: Channel, due: DueMessage | undefined): DueMessage | undefined {
   if (due === undefined) return undefined
+
   const isWanted = on.has(due.event) || due.phase === 'ends'
   return isWanted ? due : undefined
 }

@@ -17,6 +17,7 @@ export async function readActivity(service: ServiceSettings, autopilot: Autopilo
 
   const [builtIn] = kind.checks?.(service) ?? []
   if (builtIn === undefined) return undefined
+
   const check = {...builtIn, timeoutMs: TIMEOUT_MS, ...defined({host: service.host})}
   const problem = await autopilot.part(Checker).probe(check)
   // A failed check may also mean that the hypervisor is unreachable.

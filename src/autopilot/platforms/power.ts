@@ -47,6 +47,7 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
     const {state} = this.autopilot
     // The next backup must not undo this stop.
     if (kind === 'stop') new StoppedContainers(service, this.autopilot).clear()
+
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
       fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))
     // Even after a start that failed, the service is meant to run.

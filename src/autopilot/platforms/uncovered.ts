@@ -120,6 +120,7 @@ function coveredBy(
     for (const service of services.filter(({type}) => type === 'docker')) {
       const read = await readApplication(service, programs)
       if (read.isErr() && read.error.kind === 'not-found') continue
+
       const application = yield* read
       containers.push(...application.containers)
       // Do not count a service's excluded mounts as backed up. For example, a file manager may mount all other
@@ -141,6 +142,7 @@ function withConfigLine(candidate: Candidate, host: RemoteHost | undefined, take
   const plain = validName(candidate.name, 'docker')
   let name = plain
   for (let count = 2; taken.has(name); count++) name = `${plain}-${count}`
+
   taken.add(name)
   const fields = Object.entries({name, ...candidate.settings, ...defined({host: host && addressOf(host)})})
   // Write the values as JSON, which is valid YAML, and drop the quotes around plain words.

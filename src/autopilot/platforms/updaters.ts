@@ -28,6 +28,7 @@ export class Updaters {
 
     const checked = await kindOf(service).checkHost?.(service, this.autopilot)
     if (checked?.isErr() === true) return err(checked.error)
+
     const {programs, signal, timing} = this.autopilot
     if (update.strategy === 'unraid') return ok(unraidUpdater(service, programs, timing))
     if (isImageUpdate(update)) return ok(composeUpdater(service, programs, timing))

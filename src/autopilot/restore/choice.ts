@@ -85,12 +85,15 @@ export function chooseForRestore(
     const backups = [...found]
     // Only a destination for copies may still have a held backup.
     if (from === undefined) backups.push(...heldBackups(autopilot, service).map(({backup}) => backup))
+
     const choose = () => {
       const fitting = backups.filter(({time}) => time <= before)
       return chooseAmong(fitting, newest, evidenceFor(autopilot, service, backups, newest), {find, isMissingOnly})
     }
+
     const verdict = await choose()
     if (from !== undefined || 'offers' in verdict) return ok({verdict, found, gaps, isInDoubt})
+
     const lacksPath = (await find?.(verdict.backup))?.length === 0
     if (!lacksPath && verdict.problem === undefined) return ok({verdict, found, gaps, isInDoubt})
 
@@ -98,6 +101,7 @@ export function chooseForRestore(
     for (const target of copyTargets(autopilot.settings, [service])) {
       backups.push(...(await listBackups(autopilot, target).unwrapOr([])))
     }
+
     return ok({verdict: await choose(), found, gaps, isInDoubt})
   })
 }
@@ -117,6 +121,7 @@ export async function chooseAmong(
   const future = backups.filter(({time}) => isInFuture(time, evidence.now))
   const skipped = new Map(future.map((backup) => [backup, "its date is in the future; check this machine's clock"]))
   for (const backup of backups) if (backup.state === 'damaged') skipped.set(backup, 'it is damaged')
+
   const firstFitting = async (candidates: readonly Backup[]): Promise<Backup | undefined> => {
     for (const candidate of candidates) {
       const test = evidence.failedTest(candidate)
@@ -137,8 +142,10 @@ export async function chooseAmong(
   for (const doubt of selected.doubts) {
     offered.add(await firstFitting(older.filter((other) => predates(other, doubt, evidence))))
   }
+
   const offers = older.filter((other) => offered.has(other)).map((other) => describe(other, older, evidence, scope))
   if (offers.length > 0) return {selected, offers: offers.toReversed(), skipped: passedOver}
+
   const noOffer = `; no readable backup from before the loss ${find ? 'has the requested path' : 'was found'}`
   const {doubts, problem, warnings} = describe(backup, older, evidence, scope, noOffer)
   const unsettled = doubts[0] && problemText(backup, doubts[0], noOffer)
@@ -159,6 +166,7 @@ function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, 
   for (const finding of evidence.findings) {
     const [hold] = finding.holds ?? []
     if (finding.severity !== 'notice' || hold === undefined || !isNewer(backup, hold)) continue
+
     const held = older.find((other) => !isNewer(other, hold))
     if (held !== undefined && !doubts.some(({key}) => key === finding.id)) {
       notices.push(
@@ -168,6 +176,7 @@ function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, 
   }
 
   if (notices.length > 0) warnings.push(notices.join('\n'))
+
   const missing = recorded.find((problem) => lacksData(problem, scope))
   return {backup, doubts, warnings, problem: missing && problemText(backup, missing)}
 }
@@ -193,6 +202,7 @@ function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
 function skippedWarnings(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string[] {
   const newer = [...reasons].filter(([backup]) => isNewer(backup, chosen)).sort(([a], [b]) => b.time - a.time)
   if (newer[0] === undefined) return []
+
   const [{id}, reason] = newer[0]
   const others = new Set(newer.map(([{run}]) => run)).size - 1
   const more = others > 0 ? ` and ${others} more` : ''
@@ -204,9 +214,11 @@ function pathFinder(autopilot: Autopilot, service: ServiceSettings, request: Res
   // The backups of a container have no file list, so a search would read every archive in full.
   if (paths === undefined || paths.includes('/') || isInCluster(service)) return undefined
   if (isExact && id !== undefined) return async () => paths
+
   const byRun = new Map<string, string[]>()
   return async (backup) => {
     if (byRun.has(backup.run)) return byRun.get(backup.run)!
+
     const present: string[] = []
     for (const wanted of paths) {
       const found = await findPath(autopilot, service, backup, {wanted, isExact})

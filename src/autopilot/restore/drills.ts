@@ -99,6 +99,7 @@ export class Drills extends Runs<Target, 'drill', DrillOptions> {
       const started = timing.now()
       const answer = await ask(name)
       if (answer.isErr()) return err(answer.error)
+
       const {done, finding} = answer.value
       if (!done) return fail('check-failed', finding ?? 'the manual step could not be completed')
       return ok({drill, seconds: (timing.now() - started) / 1000, ...defined({finding})})
@@ -108,6 +109,7 @@ export class Drills extends Runs<Target, 'drill', DrillOptions> {
     if (service === undefined) {
       return fail('not-found', `service ${name} is no longer in ${this.autopilot.settings.file}`)
     }
+
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
       ...tested,
       ...defined({finding: testLimitation(tested)}),

@@ -25,6 +25,7 @@ export function evidenceFor(
       if (!findings.some(({id}) => id === record.id)) findings.push(fromRecord(record))
     }
   }
+
   const history = [...found, ...known]
   return {
     history,

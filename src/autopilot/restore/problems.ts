@@ -63,8 +63,10 @@ export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): P
   const losses = findings.filter((finding) => follows(backup, finding) && affects(finding, scope, history))
   // A repair or an `ack` ends the notice, but the backups made until then still have the ruined files.
   if (history.some((other) => isNewer(other, backup))) losses.push(...criticalNotices(backup))
+
   for (const loss of losses) {
     if (doubts.some(({key}) => key === loss.id)) continue
+
     doubts.push({
       kind: 'loss',
       key: loss.id,
@@ -117,10 +119,12 @@ function recordsFinding({findings = []}: Backup, id: string | undefined): boolea
 /** True if a finding reports a loss that matters for a restore of this scope. */
 function affects(finding: StoredFinding, {isMissingOnly, paths}: Scope, history: readonly Backup[]): boolean {
   if (!isDataLoss({kind: finding.code})) return false
+
   const components = history.flatMap((backup) => backup.components ?? [])
   const subject = pathOfSubject(finding.subject)
   const lost = [subject, ...components.filter(({name}) => name === subject).flatMap(pathsOf)]
   if (paths !== undefined && !overlap(lost, paths)) return false
+
   const isInside = paths?.some((path) => path === '/' || isWithin(path, subject)) === true
   return isMissingOnly === true || isInside || isMajorLoss(finding, components)
 }
@@ -135,6 +139,7 @@ export function findingText({id, message}: StoredFinding): string {
  */
 function isMajorLoss({isCritical, subject}: StoredFinding, components: readonly Component[]): boolean {
   if (isCritical === true) return true
+
   const names = components.flatMap((component) => [component.name, ...pathsOf(component)])
   const path = pathOfSubject(subject)
   return names.includes(path) && !isAnonymousVolumePath(path)

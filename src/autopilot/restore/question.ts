@@ -62,6 +62,7 @@ function phrases({component, kind, loss}: Problem): {before: string; after: stri
   if (loss === undefined || loss.files === 1) {
     return {before: 'with the data from before the loss', after: 'with the data as it was after the loss'}
   }
+
   const {files, how} = loss
   const after = how === 'lost' ? `without the ${files} lost files` : `with the ${files} files ${how}`
   return {before: `before the ${files} files were ${how}`, after}

@@ -87,6 +87,7 @@ function streamChanges(c: Context, changes: Changes): Response {
   return streamSSE(c, async (stream) => {
     const stopListening = changes.listen((batch) => {
       if (visitorOf(c)?.isValid() !== true) return stream.abort()
+
       for (const {data, event} of batch) {
         void stream.writeSSE({event, data: JSON.stringify(withWholeSeconds(jsonOutput(data)))})
       }
@@ -103,9 +104,11 @@ function streamChanges(c: Context, changes: Changes): Response {
 
 function parseRunRequest(body: unknown): {readonly kind: string; readonly services: readonly string[]} | undefined {
   if (typeof body !== 'object' || body === null) return undefined
+
   const {kind, services} = body as Record<string, unknown>
   if (typeof kind !== 'string') return undefined
   if (services === undefined) return {kind, services: []}
+
   // Reject a request with an explicitly empty list of services, because the daemon would treat it as "all services".
   const isList = Array.isArray(services) && services.length > 0 && services.every((name) => typeof name === 'string')
   return isList ? {kind, services} : undefined

@@ -130,6 +130,7 @@ export class Metrics {
     for (const {help, labelNames, name} of GAUGES) {
       const known = samples[name].flatMap(([labels, value]) => (value === undefined ? [] : [{labels, value}]))
       if (known.length === 0) continue
+
       const gauge = new Gauge<string>({name: `homelab_${name}`, help, labelNames, registers: [registry]})
       for (const {labels, value} of known) gauge.set(labels, value)
     }

@@ -48,8 +48,10 @@ export function declaredStorages(
 export async function clusterDifferences(autopilot: Autopilot): Promise<Prose[]> {
   const {backup, clusterName} = autopilot.settings
   if (clusterName === undefined && declaredStorages(backup).length === 0) return []
+
   const pve = await autopilot.cluster()
   if (pve.isErr()) return []
+
   const reads = ClusterReads.of(pve.value)
   const definitions = await reads.definitions().unwrapOr([])
   const warnings = declaredStorages(backup, definitions).flatMap(({existing, values}) =>
@@ -58,6 +60,7 @@ export async function clusterDifferences(autopilot: Autopilot): Promise<Prose[]>
       .flatMap((definition) => storageDifferences(definition, values)),
   )
   if (clusterName === undefined) return warnings
+
   const name = (await reads.status().unwrapOr(undefined))?.cluster?.name ?? clusterName
   if (name !== clusterName) warnings.push(`hypervisor.cluster.name is ${clusterName}, but the cluster is named ${name}`)
   return warnings
@@ -67,13 +70,16 @@ export async function clusterDifferences(autopilot: Autopilot): Promise<Prose[]>
 export async function storageSettingWarnings(autopilot: Autopilot, batch: object): Promise<Prose[]> {
   const {backup, monitoring, services} = autopilot.settings
   if (!monitoring.cluster) return []
+
   const pve = await autopilot.cluster()
   if (pve.isErr()) return []
+
   const reads = ClusterReads.of(pve.value, batch)
   const removed = new Set<string>()
   for (const name of [backup.storage, backup.fallbackStorage, ...services.map(({storage}) => storage)]) {
     if (name !== undefined && (await reads.isRemoved(name))) removed.add(name)
   }
+
   const {guests} = await reads.resources().unwrapOr({guests: []})
   const jobs = await reads.scheduledJobs().unwrapOr([])
   const drafts = storageSettingFindings(autopilot, {guests, jobs, isRemoved: (name) => removed.has(name)})

@@ -72,6 +72,7 @@ export function estimateText(
 function guestNotes(services: readonly ServiceEstimate[]): string[] {
   const copies = compact(services.map(({resticCopies}) => resticCopies))
   if (copies.length === 0) return []
+
   const total = copies.reduce((sum, use) => added(sum, use))
   return [
     `For guests, the last column applies to PBS. Copies in restic would need ${useText(total)}.`,

@@ -39,6 +39,7 @@ export async function validateOnline(
   const {settings} = autopilot
   const {channels, services} = settings
   for (const text of await clusterDifferences(autopilot)) await command.warning(text)
+
   await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
   const backedUp = services.filter(({backup}) => backup)
   await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))
@@ -51,6 +52,7 @@ export async function validateOnline(
     {parallel: 4, signal: autopilot.signal},
   )
   for (const text of await storageSettingWarnings(autopilot, batch)) await command.warning(text)
+
   // A config file that only follows the Proxmox jobs is valid, even if they leave out some guests.
   const followsJobs =
     settings.backup.fallbackStorage === undefined &&
@@ -61,12 +63,14 @@ export async function validateOnline(
       .map(({target}) => target),
   )
   for (const name of unscheduled) await command.warning(`${name}: ${UNSCHEDULED}`)
+
   const previews = allPreviews.filter(({target}) => !unscheduled.has(target))
   for (const preview of previews) {
     for (const text of (preview.ok && preview.value.warnings) || []) {
       await command.warning(prose`${preview.target}: ${text}`)
     }
   }
+
   const readable = backedUp.filter((_, index) => allPreviews[index]?.ok)
   const scans = await fanOut(
     readable,
@@ -99,9 +103,11 @@ export async function validateOnline(
   }))
   const access = await testAccess(autopilot, batch)
   for (const warning of access.warnings) await command.warning(warning)
+
   const denied = access.results.filter((result) => !result.ok)
   const {limitations, ...hosts} = await findLimitations(autopilot)
   for (const warning of hosts.warnings) await command.warning(warning)
+
   // Skip unreachable hosts, which the backup check has already reported.
   const unsupported = hosts.problems.filter(
     (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
@@ -110,6 +116,7 @@ export async function validateOnline(
   const estimates = autopilot.part(StorageEstimates)
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))
+
   const fitting = await reportSpace(command, destinations)
 
   if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE)) {

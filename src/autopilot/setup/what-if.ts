@@ -57,6 +57,7 @@ export function estimateWhatIf({
     const need = {sizeBytes: totalBytes, backupBytes, changedBytes: backupBytes * dailyChange}
     return storageUse({...need, changes: 'assumed'}, 0, {intervalMs: DAY_MS, retention})
   }
+
   const {archives, backups, chunks} = forecast(totalBytes * ASSUMED_RATIO)
   return {
     methods: [

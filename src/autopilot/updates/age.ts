@@ -10,6 +10,7 @@ export function applyMinAgeToEach(found: readonly AvailableUpdate[], rule: AgeRu
   const sightings = new Set(isIncomplete ? rule.sightings : [])
   const updates = found.map((update) => {
     if (update.state === 'out of reach' || update.state === 'half-installed') return update
+
     const known = rule.sightings.find((sighting) => isSightingOf(update, sighting))
     const sighting = known ?? {name: update.name, version: update.available ?? '', firstSeen: rule.now}
     sightings.add(sighting)
@@ -39,6 +40,7 @@ export function delayOthers(
 ): readonly AvailableUpdate[] {
   const times = compact(updates.map(({waitingUntil}) => waitingUntil)).map(Date.parse)
   if (times.length === 0) return updates
+
   const readyAt = Math.max(...times)
   return updates.map((update) =>
     update.state === undefined && isBlocked(update)

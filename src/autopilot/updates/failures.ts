@@ -19,6 +19,7 @@ export function rolledBack(name: string, problem: string, restored: RestoredData
   const message = `${name} did not work after its update, which was undone: ${problem}`
   const hint = prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
   if (restored === undefined) return failure('rolled-back', message, {hint})
+
   const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
   return failure('rolled-back', `${message}. ${explanation}`, {
     hint: mapText(restored.summary, (part) => part.replaceAll('\n', '\n  ')),

@@ -24,6 +24,7 @@ export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string
 export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Failure | undefined {
   const unread = found.filter(({state}) => state === 'out of reach')
   if (unread.length === 0) return undefined
+
   const isRefused = unread.some(({reason = ''}) => reason.startsWith('401'))
   return failure(
     isRefused ? 'refused' : 'unreachable',

@@ -47,6 +47,7 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   if (lines.every((line) => /^(?:curl|wget):/.test(line))) {
     return fail('task-failed', `${HELPER_COMMAND} could not download its script${outputSuffix}`)
   }
+
   const lastStatus = lines.findLast((line) => SUCCESS_MARK.test(line) || ERROR_MARK.test(line))
   if (lastStatus !== undefined && ERROR_MARK.test(lastStatus)) {
     return fail('task-failed', `${HELPER_COMMAND} reported an error${outputSuffix}`)
@@ -59,6 +60,7 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   }
 
   if (updates.length > 0) return ok({warnings: [], updates})
+
   const isUnchanged =
     lines.some((line) => /No update (?:available|required)/.test(line)) &&
     !lines.some((line) => /\b(?:Updated|Upgraded)\b/.test(line))

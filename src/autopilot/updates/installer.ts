@@ -111,12 +111,14 @@ export class ProgramInstaller implements Installer {
     if (update.check === undefined) {
       return ok([{name: update.strategy === 'script' ? update.command.join(' ') : HELPER_COMMAND}])
     }
+
     return (await this.execute(shellLine(update.check))).map((text) => trimmedLines(text).map((name) => ({name})))
   }
 
   async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
     const {strategy} = this.update
     if (strategy !== 'apt' && strategy !== 'dnf') return ok(applyMinAgeToAll(found, rule))
+
     const {sightings, updates} = applyMinAgeToEach(found, rule)
     const allowed = updates.filter((update) => isInstallable(update))
     if (allowed.length === 0 || !updates.some(({state}) => state === 'waiting')) return ok({sightings, updates})
@@ -144,6 +146,7 @@ export class ProgramInstaller implements Installer {
     if (before.isErr()) return err(before.error)
     if (before.value.trim() === 'gone') {
       if (isScript(update)) return fail('task-failed', 'the update script was interrupted')
+
       const removed = await this.execute(REMOVE_JOB, [folder])
       if (removed.isErr()) return err(removed.error)
     }
@@ -157,9 +160,11 @@ export class ProgramInstaller implements Installer {
       async (failed) => err<string, Failure>(failed),
     )
     if (ended.isErr()) return err(ended.error)
+
     ignoreFailure(await this.execute(REMOVE_JOB, [folder]), 'the folder is in /run, which a reboot empties')
     const applied = this.read(ended.value)
     if (applied.isErr() || isScript(update)) return applied
+
     const rebootCheck = namedScript('needs-reboot', PACKAGES[update.strategy].needsRestart)
     const needsRestart = (await this.execute(rebootCheck)).isOk()
     return ok({...applied.value, needsRestart})
@@ -189,6 +194,7 @@ echo $? >'${folder}/new'
 ${after}mv '${folder}/new' '${folder}/code'`
     if (update.strategy === 'helper-script') return job('', `(\n${HELPER_SCRIPT}\n)`, '')
     if (update.strategy === 'script') return job('', `{\n${shellLine(update.command)}\n}`, '')
+
     const packages = PACKAGES[update.strategy]
     const functions = only === undefined ? packages.functions : `${packages.functions}\n${packages.limit(only)}`
     return job(`${functions}\nlist_updates ${into('found')}\n`, 'install', `simulate ${into('left')}\n`)
@@ -220,6 +226,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     const unread = found.unwrapOr([]).filter(({state}) => state === 'out of reach')
     const {log: file} = PACKAGES[strategy]
     if (code === '0') return ok({...known, warnings: skippedUpdateWarnings([...left, ...unread])})
+
     const where = file === undefined ? '' : ` (log: ${file})`
     return fail('task-failed', `${this.name} failed: ${readProblem(log)}${where}`, {details: known})
   }
@@ -233,6 +240,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     const startedAt = clock.now()
     for (let lastResponseAt = startedAt; ;) {
       if (signal?.aborted === true) return fail('interrupted', 'interrupted')
+
       const now = clock.now()
       const polled = await this.execute(POLL_JOB, [folder])
       if (polled.isErr() && now - lastResponseAt > SILENCE_MS) return err(polled.error)

@@ -20,6 +20,7 @@ export function readPackages(manager: Manager, text: string): Result<readonly Av
     const code = /^== end (\d+)$/m.exec(output)?.[1] ?? '0'
     // dnf exits with 1 when `--assumeno` aborts the upgrade, which is not a failure.
     if (code === '0' || isExplained || /^Operation aborted/m.test(output)) continue
+
     const last = trimmedLines(output).filter((line) => !line.startsWith('== '))
     const errors = last.filter((line) => /^E(?:RROR|rror)?: /.test(line))
     const problem = (errors.length > 0 ? errors : last.slice(-3)).join('; ')
@@ -51,6 +52,7 @@ export function readProblem(log: string): string {
   }
 
   if (problems.size > 0) return [...problems].map(([name, reason]) => `${name}: ${reason}`).join('; ')
+
   const errors = lines.filter((line) => /^E(?:rror)?: /i.test(line))
   return [...new Set(errors.length > 0 ? errors : trimmedLines(clipped(log)))].slice(-3).join('; ')
 }
@@ -108,6 +110,7 @@ function readApt(sections: Sections): AvailableUpdate[] {
     const {available = '', table = ''} = versions.get(name) ?? {}
     return table.split('\n').some((line) => line.trim().startsWith(`${available} `) && line.includes('(phased '))
   }
+
   const deferred = listed(output, 'upgrades have been deferred')
   const skippedState = (name: string) => {
     if (held.has(name)) return 'on hold'
@@ -133,6 +136,7 @@ function listed(output: string, title: string): string[] {
 function whyKept(name: string, output = ''): string | undefined {
   const removed = all(/^Remv (?<name>\S+)/gm, output).map((fields) => fields['name'])
   if (removed.length > 0) return `${removed.join(', ')} would be removed`
+
   const [[other, needs] = []] = unmet(output)
   return other === undefined || other === name ? needs : `${other} ${needs}`
 }
@@ -166,9 +170,11 @@ function unreadSources(output: string): AvailableUpdate[] {
   if (/^Reading package lists\.\.\.\n== end 0$/m.test(output) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(output)) {
     return [{name: 'package sources', state: 'out of reach', reason: 'no package source is enabled'}]
   }
+
   if (sources.size === 0 && output.includes('W: Some index files failed')) {
     return [{name: 'some package sources', state: 'out of reach'}]
   }
+
   return [...sources].map(([name, reason]) => ({name, state: 'out of reach', reason}))
 }
 
@@ -191,9 +197,11 @@ function readDnf(sections: Sections): AvailableUpdate[] {
   let explained = 0
   const whyNot = (name: string): string | undefined => {
     if (++explained > MAX_EXPLAINED) return undefined
+
     const about = problems.find((text) => text.includes(` candidate for package ${name}-`))
     return about && /^ +- (.*)$/m.exec(about)?.[1]
   }
+
   // dnf 5 prints the old version in a second row. Older releases of dnf wrap long rows.
   const row =
     /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>\d\S*)\s+\S+\s+[\d.]+ +\w+$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm

@@ -83,14 +83,18 @@ export abstract class CheckedChanges<
     if (restore === undefined) {
       const rollback = await this.returnToOldVersion(run, service, updater, to, signal)
       if (rollback.isOk()) return ok(undefined)
+
       const backup = backups.find(to.wayBack.run, service)
       if (backup === undefined || signal.aborted) return err(rollback.error)
+
       const hint = prose`To restore the backup from before the update: ${restoreCommand(service, backup)}`
       if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true) {
         return err({...rollback.error, hint: sentences(rollback.error.hint, hint)})
       }
+
       const planned = await backups.planRestore(service, backup)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
+
       restore = {run: planned.value, backup: backup.id}
       this.saveProgress(run, name, {...to, restore})
     }
@@ -99,6 +103,7 @@ export abstract class CheckedChanges<
     const {backup} = restore
     const restored = await backups.restore(run, service, restore.run, options)
     if (restored.isErr()) return err(notRestored(backup, restored.error))
+
     const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
       ? ok({backup, summary: restored.value})
@@ -118,6 +123,7 @@ export abstract class CheckedChanges<
       this.saveProgress(run, name, to)
       const rollback = await updater.rollBack(to.wayBack)
       if (rollback.isErr()) return err(rollback.error)
+
       this.saveProgress(run, name, {...to, phase: 'rolledBack'})
     }
 
@@ -138,8 +144,10 @@ export abstract class CheckedChanges<
       const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name, updater)
       good = problem === undefined ? good + 1 : 0
       if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
+
       const probeTimeoutMs = probed.isErr() ? (updater.probeTimeoutMs ?? SETTLE_MS) : SETTLE_MS
       if (problem !== undefined && timing.now() - started > probeTimeoutMs) return problem
+
       await timing.sleep(PAUSE_MS, signal)
     }
   }
@@ -152,6 +160,7 @@ export abstract class CheckedChanges<
   private async unhealthy(name: string, {replacedCheck}: Updater): Promise<string | undefined> {
     const monitored = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
     if (monitored === undefined) return undefined
+
     const checks = monitored.checks.filter(({type}) => type !== replacedCheck)
     return this.autopilot.part(Monitor).checkOnce({...monitored, checks})
   }
@@ -221,6 +230,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
   ): Promise<Result<Rollback, Failure>> {
     const updater = await this.autopilot.updaters.of(service)
     if (updater.isErr()) return err(updater.error)
+
     const to =
       before?.phase !== undefined
         ? ok(before)
@@ -229,6 +239,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
             wayBack: rollbackPoint,
           }))
     if (to.isErr()) return err(to.error)
+
     const {id, time} = to.value.wayBack
     options.onPhase?.(`${service.name}: undo the update`)
     const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)

@@ -60,6 +60,7 @@ export class UpdateBackups {
       .map(({message}) => message)
     const backup = this.find(parent, service)
     if (backup !== undefined && problems.length === 0) return ok(backup)
+
     const reason = problems.join('; ') || 'the new backup could not be verified'
     return fail('refused', `${name} was not updated, because its pre-update backup may be incomplete: ${reason}`, {
       hint: prose`For the next steps: ${homelab`autopilot status`}. To update without a backup, set update.backup to false`,
@@ -70,6 +71,7 @@ export class UpdateBackups {
   async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
     const backupRun = this.autopilot.state.step(parent, name, 'update')?.result?.backupRun
     if (backupRun === undefined) return
+
     const resumed = await this.autopilot.part(BackupRuns).resume(backupRun, {parallel: 1, parent, signal})
     ignoreFailure(resumed, 'the backup run records its own result, and may have ended already')
   }
@@ -100,6 +102,7 @@ export class UpdateBackups {
     return safeTry(async function* () {
       const {results} = yield* await autopilot.part(RestoreRuns).resume(run, {parallel: 1, parent, signal})
       for (const result of results) if (!result.ok) return err(result.error)
+
       // Read the result from the state database, because another process may have finished the restore in the meantime.
       const {outcome, result = {}} = autopilot.state.step(run, name, 'restore') ?? {}
       return outcome === 'ok' ? ok(String(result.summary)) : fail('task-failed', String(result.message))

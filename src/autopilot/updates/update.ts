@@ -134,6 +134,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
       if (!state.putUpdates(name, known)) return
+
       const step = nextStep('To install', homelab`autopilot update ${name}`)
       const body = texts.join('\n')
       this.autopilot
@@ -189,11 +190,13 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const {name} = service
     const made = await this.autopilot.updaters.of(service)
     if (made.isErr()) return err(made.error)
+
     const updater = made.value
     const known = before?.phase === undefined ? undefined : before
     const begun = known === undefined ? await this.begin(run, service, updater, options) : ok(known)
     if (begun.isErr()) return err(begun.error)
     if (!('phase' in begun.value)) return ok(begun.value)
+
     let progress = begun.value
     const enter = (next: Progress, text: string): void => {
       progress = next
@@ -205,6 +208,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       enter(progress, `install ${counted(progress.updates.length, 'update')}`)
       const applied = await updater.apply(run, known !== undefined, progress.isLimited ? progress.updates : undefined)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
+
       progress = afterInstalling(progress, applied)
     }
 
@@ -212,6 +216,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       enter(progress, 'run health checks')
       const problem = await this.waitUntilHealthy(name, updater, options.signal)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
+
       const {problem: failed, wayBack: rollbackPoint} = progress
       if (problem === undefined) {
         // If an update failed but the service still works, do not roll back. That would only lose the data written
@@ -267,11 +272,13 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const {name} = service
     const {problem = '', wayBack: rollbackPoint} = progress
     if (rollbackPoint === undefined) return cannotUndo(service, problem)
+
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
     const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
     if (isLate && phase === 'rollBack' && progress.restore === undefined) {
       return tooLateToRollBack(name, problem, rollbackPoint)
     }
+
     options.onPhase?.(`${name}: undo the update`)
     const confirmRestore = async (): Promise<boolean> => !isLate
     const rollback = await this.rollBackTo(
@@ -310,6 +317,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) return err(available.error)
+
     await this.deleteExpiredRollbackPoints(service, updater)
     const found = available.value
     const updates = found.filter((update) => isInstallable(update))
@@ -322,6 +330,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (updates.length === 0) {
       const unread = unreachableSourcesFailure(found)
       if (unread !== undefined) return err(unread)
+
       this.recordAvailable(name, found)
       return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
     }
@@ -335,8 +344,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }
 
     if (isBackedUpFirst(service)) onPhase?.(`${name}: back up`)
+
     const made = isBackedUpFirst(service) ? await backups.make(run, service, options) : ok(undefined)
     if (made.isErr()) return err(made.error)
+
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
     // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
@@ -345,6 +356,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
+
     for (const component of backup?.components ?? []) {
       if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
     }
@@ -406,6 +418,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
 function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
   if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
+
   const {isUnchanged, updates = progress.updates} = applied.value
   const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings])])
   return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}

@@ -17,6 +17,7 @@ export function askPasswordFor(
   if (prompt.possible) {
     return prompt.newSecret(`Password for ${id}:`, '--password-file').map((password) => ({password: password.reveal()}))
   }
+
   note(prose`${id} cannot log in without a password; to set one: ${homelab`proxmox user password ${id}`}`)
   return okAsync({})
 }

@@ -31,6 +31,7 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
       ...flags,
     })
     if (unknown === undefined) return
+
     this.fail('usage', `unknown flag ${unknown} for "${command}"`, {
       hint: prose`To list its flags: ${homelab`${command.split(' ')} --help`}`,
     })

@@ -17,6 +17,7 @@ interface Refused extends SettingSources {
 export async function explainRefusal(failed: Failure, pve: Pve, refused: Refused): Promise<Failure> {
   const {login} = refused.context
   if (login === undefined) return failed
+
   const typed = parseCommandLine(refused.typed, refused.commands)
   // The command has already consumed stdin, so a guest file from stdin cannot be read again.
   const isKnown = typed !== undefined && !typed.args.some((word) => /^(?:-f=?|--file=)?-$/.test(word))

@@ -37,6 +37,7 @@ export async function mergeReports(
   for (const outcome of options.format === 'table' ? outcomes : []) {
     const body = await sectionOf(outcome, options)
     if (body.isErr()) return err(body.error)
+
     sections.push(`== ${printable(outcome.name)} ==\n${body.value}`)
   }
 
@@ -78,6 +79,7 @@ function firstView(outcomes: readonly ContextOutcome[]): View<unknown> | undefin
 function tableOf(outcomes: readonly ContextOutcome[], {columns = [], sort = ''}: RenderOptions): View<unknown> {
   const view = firstView(outcomes)
   if (view !== undefined) return view.columns === undefined ? {} : {columns: [{key: 'context'}, ...view.columns]}
+
   // Without any answer the columns are unknown, so the requested ones must not cause a usage error.
   const requested = [...columns, sort].flatMap((list) => list.match(/(?<![:\w])[\w.]+/g) ?? [])
   return {columns: [...new Set(['context', ...requested])].map((key) => ({key}))}

@@ -28,6 +28,7 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
   if (tokens.some(({flag}) => flag === 'context')) {
     command.fail('usage', '--all-contexts cannot be used with --context', {hint: 'omit one of them'})
   }
+
   if (renderOptions.format === 'name') {
     command.fail('usage', '--all-contexts cannot be used with -o name, because a name does not identify its server', {
       hint: 'use --json or -o csv, which include the context',
@@ -39,6 +40,7 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
     contexts.map(async (context) => ({name: context.name, result: await runIn(context, command, invocation)})),
   )
   if (command.signal.aborted) command.fail(command.interruption.asFailure())
+
   for (const {result} of all) if (result.isErr() && result.error.kind === 'usage') command.fail(result.error)
 
   const {platform} = command.runtime
@@ -46,6 +48,7 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
   for (const {name, result} of outcomes) {
     if (result.isErr()) await command.printError(failureIn(name, result.error, platform))
   }
+
   return kind === 'list'
     ? mergeLists(outcomes, renderOptions)
     : command.unwrap(mergeReports(outcomes, renderOptions, platform))
@@ -57,6 +60,7 @@ async function savedContexts(command: Command, environment: AppEnvironment): Pro
   if (unapproved !== undefined) {
     command.note(prose`ignoring contexts in ${unapproved.file}; to approve the file: ${homelab`config trust`}`)
   }
+
   if (Object.keys(contexts).length === 0) {
     command.fail('config-invalid', '--all-contexts needs a saved context', {
       hint: prose`to log in: ${homelab`auth login https://HOST:8006`}`,
@@ -67,6 +71,7 @@ async function savedContexts(command: Command, environment: AppEnvironment): Pro
   if (overrides.length > 0) {
     await command.warning(`--all-contexts ignores ${overrides.join(', ')}, but the commands in hints do not`)
   }
+
   return Object.values(contexts)
 }
 
@@ -95,12 +100,14 @@ async function runIn(
   const warn = async (text: Prose) => {
     if (!command.signal.aborted) await parent.warning(prose`${context.name}: ${text}`)
   }
+
   const work = async () => {
     const output = await command.runAsPart({context, warn, watch})
     // `doctor` reports a failed connection as a finding, but here it means that the context was not checked.
     if (kind === 'report') await command.unwrap(ping())
     return ok(output)
   }
+
   const silence = watch.silent.then(() =>
     fail('unreachable', `no answer for ${SILENCE_SECONDS} seconds`, {
       hint: prose`to find the cause: ${homelab`doctor`}`,
@@ -136,6 +143,7 @@ function withoutUnmatched(outcomes: readonly ContextOutcome[], command: Command)
   for (const {name, result} of outcomes) {
     if (result.isOk() || !isAbsent(result.error)) continue
     if (matched.length === 0) command.fail(result.error)
+
     command.note(`skipping ${name}: ${result.error.message}`)
   }
 

@@ -23,6 +23,7 @@ export class SilenceWatch {
 
   start(): void {
     if (this.#isStopped) return
+
     this.#timer?.abort('answered')
     this.#timer = new AbortController()
     void this.#wait(this.#timer.signal)
@@ -42,6 +43,7 @@ export class SilenceWatch {
     await this.#clock.sleep(HALF_MS, signal)
     if (signal.aborted) return
     if (this.#hasAnswered) void this.#ping()
+
     await this.#clock.sleep(HALF_MS, signal)
     if (!signal.aborted) this.#onSilent()
   }

@@ -62,6 +62,7 @@ export function auditView(report: AuditReport): View<GuestRow> {
   )
   if (skipped.length > 0) blocks.push(['Not checked:', ...skipped.map(({check, reason}) => `  ${check}: ${reason}`)])
   if (findings.length > 0) blocks.push(['If a finding is intended, silence it with --ignore CODE[:GUEST].'])
+
   // Each line is cleaned separately, so that a line break from the server cannot start a fake fix.
   const footer = joinProse(
     blocks.map((lines) =>
@@ -86,6 +87,7 @@ function headlineOf({findings, guests, ignored, skipped}: AuditReport): string {
   if (sentences.length === 0) {
     sentences.push(`No problems found in the backups of ${counted(guests.length - exempt, 'guest')}.`)
   }
+
   if (warnings > 0) sentences.push(`${counted(warnings, 'warning')}.`)
   if (ignored.length > 0) sentences.push(`${counted(ignored.length, 'finding')} ignored.`)
   if (skipped.length > 0) sentences.push('Some checks were skipped.')

@@ -59,6 +59,7 @@ export class TestFiles implements TestRecord {
 
   setCluster(id: string): void {
     if (id === this.#cluster()) return
+
     try {
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       replaceFile(this.#clusterFile, id, this.environment.unique())
@@ -70,6 +71,7 @@ export class TestFiles implements TestRecord {
   add({screenshot, ...complete}: BackupTest): string | undefined {
     // Tests are saved by VMID, so that of an upload would count for an unrelated guest.
     if (complete.backup?.uploaded) return undefined
+
     const test = {...complete, reason: complete.reason.slice(0, MAX_REASON_LENGTH)}
     const text = `${JSON.stringify({cluster: this.#cluster(), endpoints: this.endpoints, test})}\n`
     const file = path.join(this.#folder, `${test.vmid}-${hashOf(text)}.json`)
@@ -77,6 +79,7 @@ export class TestFiles implements TestRecord {
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       replaceFile(file, text, this.environment.unique())
       if (screenshot !== undefined) fs.writeFileSync(pictureOf(file), screenshot, {mode: 0o600})
+
       prune(this.#entries(`${test.vmid}-`))
       return undefined
     } catch (error) {

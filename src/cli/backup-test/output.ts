@@ -18,6 +18,7 @@ type Outcome = BackupTest | TestPreview
 export function previewText(preview: TestPreview): Prose {
   const label = guestLabel(preview)
   if ('result' in preview) return indented([`${label}: ${preview.result}: ${preview.reason}`, preview.hint])
+
   const {backup, memoryBytes, node, restore, storages} = preview
   const size = backup?.sizeBytes === undefined ? '' : ` (${formatSize(backup.sizeBytes)})`
   const needs = [

@@ -8,6 +8,7 @@ const REPORT_NAME = 'backup-test.html'
 /** Ends the command with `usage` if the report could not be written after the tests. */
 export async function checkWritable(command: BaseCommand, file: string): Promise<void> {
   if (file === '-') command.fail('usage', '--report: invalid value "-"', {hint: 'Name a file, e.g. report.html'})
+
   const {sink} = await command.unwrap(
     localSink(command.runtime, file, REPORT_NAME).mapErr((failed) => ({
       ...failed,

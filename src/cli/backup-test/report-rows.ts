@@ -43,6 +43,7 @@ export function reportRows(tests: readonly BackupTest[], guests: readonly GuestA
     const [state, detail] = judge(test, audit)
     return {guest: audit ?? guest, state, detail, test, backupTime: (test?.backup ?? audit?.newest)?.time}
   }
+
   const untested = guests.filter((guest) => !tests.some((test) => isSame(test, guest)))
   const rows = [...tests.map((test) => rowOf(test, test)), ...untested.map((guest) => rowOf(guest, undefined))]
   return rows.sort((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state) || a.guest.vmid - b.guest.vmid)
@@ -52,6 +53,7 @@ export function reportRows(tests: readonly BackupTest[], guests: readonly GuestA
 export function headlineOf(rows: readonly ReportRow[]): string {
   const relevant = rows.filter(({state}) => state !== 'excluded')
   if (!relevant.some(({test}) => test !== undefined)) return 'No backups were tested'
+
   const count = (some: readonly ReportRow[]) => new Set(some.map(({guest}) => guest.vmid)).size
   const total = count(relevant)
   const booted = total - count(relevant.filter(({test}) => test?.result !== 'booted'))
@@ -73,16 +75,19 @@ function isSame(a: GuestRef, b: GuestRef): boolean {
 function judge(test: BackupTest | undefined, audit: GuestAudit | undefined): [RowState, string] {
   if (test?.result === 'failed') return ['failed', test.reason]
   if (audit?.exempt !== undefined && test?.backup === undefined) return ['excluded', 'no job is meant to back it up']
+
   const findings = `the audit reports ${audit?.codes.join(', ')}`
   if (audit?.state === 'unknown') return ['not checked', findings]
   if (audit === undefined ? test?.reason === NO_BACKUP : audit.newest === undefined) {
     if (audit?.ageSeconds !== undefined) return ['not checked', 'its backup storage is disabled between runs']
+
     const isNew = audit?.state === 'warning' && audit.codes.includes('first-backup-pending')
     return isNew ? ['new', 'waits for its first backup'] : ['no backup', 'there is nothing to restore']
   }
 
   if (audit?.state === 'problem') return ['backup problem', findings]
   if (test?.result === 'unconfirmed') return ['unconfirmed', test.reason]
+
   const leftOut = test?.leftOut ?? []
   const isJudged = audit !== undefined && audit.exempt === undefined
   if (isJudged ? audit.codes.some((code) => LEFT_OUT.has(code)) : leftOut.length > 0) {

@@ -119,6 +119,7 @@ function GuestTable({now, rows}: {readonly rows: readonly ReportRow[]; readonly 
 /** The label replaces the table's header on a narrow screen. */
 function Age({label, now, time}: {readonly label: string; readonly time: string | undefined; readonly now: number}) {
   if (time === undefined) return <td class="age" />
+
   const ms = Date.parse(time)
   const [age] = formatDuration((now - ms) / 1000).split(' ')
   return (
@@ -170,6 +171,7 @@ function Card({id, row, test}: TestProps & {readonly id: string; readonly row: R
 
 function Measurements({test: {backup, bootSeconds, restore, restoreSeconds, testedAt}}: TestProps) {
   if (backup === undefined) return <></>
+
   const ageSeconds = Math.max(0, Date.parse(testedAt) - Date.parse(backup.time)) / 1000
   return (
     <dl class="measurements">

@@ -27,6 +27,7 @@ export function readNotes(archive: string): Result<string | undefined, Failure> 
         hint: 'Delete it, or replace it with a text file',
       })
     }
+
     const descriptor = fs.openSync(file, fs.constants.O_RDONLY | NO_FOLLOW)
     try {
       return ok(fs.readFileSync(descriptor, 'utf8'))
@@ -50,6 +51,7 @@ export function localArchive(file: string): Result<LocalArchive & {close(): void
   const opened = (): number => (descriptor ??= openPartial(partial))
   function close(): void {
     if (descriptor !== undefined) fs.closeSync(descriptor)
+
     descriptor = undefined
   }
 

@@ -94,6 +94,7 @@ export function restoreRequest(
 ): Result<RestoreRequest, Failure> {
   const storage = parseStorageMap(flags.storage ?? [])
   if (storage.isErr()) return err(storage.error)
+
   const options: Record<string, string> = {}
   for (const pair of flags.set ?? []) {
     const [, key, value] = /^([a-z][\w-]*)=(.*)$/s.exec(pair) ?? []

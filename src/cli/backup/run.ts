@@ -29,11 +29,13 @@ export async function backUpGuests(
 ): Promise<BackupRunOutput> {
   const service = await command.use(BackupRunService)
   if (guests.length === 0) command.note('no guests found')
+
   const onBusy = (guest: Guest, upids: readonly string[]): void =>
     command.note(`${guestLabel(guest)} is waiting for other backups on ${guest.node}: ${upids.join(', ')}`)
   const plan = async (guest: Guest) => {
     const request = await requestFor(guest)
     if (request.isErr()) return err(request.error)
+
     const planned = flags['dry-run']
       ? await service.plan(guest, request.value)
       : service.planQueued(guest, request.value, onBusy)
@@ -63,6 +65,7 @@ function backupOutput(result: BackupResult): WithCreatedAt<BackupResult> {
 
 function backupText(made: WithCreatedAt<BackupResult>): string {
   if (!('volume' in made)) return made.upid
+
   const size = made.sizeBytes === undefined ? '' : `, ${formatSize(made.sizeBytes)}`
   const how = made.adopted === true ? ' (was already running)' : ''
   const warned = made.task.outcome === 'warnings' ? ` with warnings (${made.task.exitStatus})` : ''

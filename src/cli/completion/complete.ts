@@ -45,11 +45,13 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   if (typed.length === 1 && (first === '-c' || first === '--context')) {
     return choose(current, valuesOf('--context', 'NAME', {command: '', current, given: [], names}))
   }
+
   const stands = (start: string) => ids.some((id) => `${id} `.startsWith(`${start} `))
   // `proxmox` can be omitted.
   if (!stands(first) && stands(`proxmox ${first}`)) return answer(['proxmox', ...typed, current], vocabulary, names)
   // The arguments of `help` are commands.
   if (first === 'help' && typed.length > 1) return answer([...typed.slice(1), current], vocabulary, names)
+
   let length = 0
   while (length < typed.length && stands(typed.slice(0, length + 1).join(' '))) length += 1
   const id = typed.slice(0, length).join(' ')
@@ -72,6 +74,7 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   if (typed.length > length && open?.value !== undefined) {
     return choose(current, valuesOf(open.names[0] ?? '', open.value, ask))
   }
+
   const [, flag, value] = /^(--[\w-]+)=(.*)$/.exec(current) ?? []
   if (flag !== undefined && value !== undefined) {
     const values = choose(value, valuesOf(flag, flagOf(flag)?.value, ask))
@@ -152,6 +155,7 @@ export function complete(
 ): void {
   try {
     if (shell === RENEW) return renew(rest[0] ?? '', rest.slice(1), patienceMs)
+
     const words = wordsFrom(shell, rest)
     const vocabulary = JSON.parse(fs.readFileSync(path.join(root, 'dist/completion.json'), 'utf8')) as Vocabulary
     const typed = words.slice(0, -1)
@@ -187,6 +191,7 @@ export class CachedNames implements Names {
     const run = path.join(this.root, 'bin/run.js')
     const words = [run, ...argv, '--json', '--no-input', '--quiet']
     if (this.context !== undefined) words.push('--context', this.context)
+
     const file = path.join(this.folder, `${keyOf(words)}.json`)
     const age = Date.now() - (fs.statSync(file, {throwIfNoEntry: false})?.mtimeMs ?? 0)
     if (age > OLD_MS) {
@@ -217,6 +222,7 @@ function renew(file: string, words: readonly string[], timeout: number): void {
     timeout,
   })
   if (status !== 0) return
+
   fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
   fs.writeFileSync(`${file}.${process.pid}`, stdout, {mode: 0o600})
   fs.renameSync(`${file}.${process.pid}`, file)

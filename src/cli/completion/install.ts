@@ -39,6 +39,7 @@ export function installCompletion(
       hint: prose`add this line to $PROFILE: ${homelab`completion powershell | Out-String | Invoke-Expression`}`,
     })
   }
+
   const file = {
     bash: path.join(dataDir, 'completion.bash'),
     fish: path.join(env['XDG_CONFIG_HOME'] || path.join(home, '.config'), 'fish/completions/homelab.fish'),

@@ -157,12 +157,14 @@ const TOPICS: readonly (readonly [RegExp, kind: string])[] = [
  */
 export function valuesOf(name: string, value: string | readonly string[] | undefined, asked: Asked): Answer {
   if (typeof value === 'object') return value.map((choice) => [choice])
+
   const {command, given} = asked
   if (command.startsWith('proxmox api') && /^(?:path|--data|-d)$/.test(name)) return forApi(asked, name !== 'path')
   if (command.startsWith('autopilot ') && /^(?:--)?service$/.test(name)) return services(asked)
   if (/^autopilot (?:un)?mute$/.test(command) && name === 'name') {
     return [...services(asked), ...ofCluster('node', 'node')(asked), ...ofCluster('storage', 'storage')(asked)]
   }
+
   if (name.startsWith('-')) {
     const called = /^[a-z]+/i.exec(value ?? '')?.[0].toLowerCase() ?? ''
     return (VALUES[called] ?? VALUES[name.replace(/^-+/, '')])?.(asked) ?? []
@@ -172,6 +174,7 @@ export function valuesOf(name: string, value: string | readonly string[] | undef
   if (given.length > 0 && command.startsWith('proxmox snapshot')) {
     return command.endsWith('create') ? [] : (VALUES['snapshot']?.(asked) ?? [])
   }
+
   const ofTopic = TOPICS.find(([topic]) => topic.test(command))?.[1]
   const kind = VALUES[name] === undefined || (name === 'file' && ofTopic === 'iso') ? ofTopic : name
   return given.length > 0 && kind === ofTopic && !/^(names?|guest|backup)$/.test(name)

@@ -150,6 +150,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     if (now !== name) {
       await this.warning(`in this folder, ${this.projectFile ?? 'the project file'} selects the context ${now ?? ''}`)
     }
+
     return currentContext !== name
   }
 
@@ -170,6 +171,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   /** Returns the new login; undefined if no login flags were given. */
   protected async loginFor(flags: LoginFlagValues): Promise<NewLogin | undefined> {
     if (flags['token-id'] === undefined && flags.user === undefined) return undefined
+
     // Without a source for the password, each use prompts for it.
     const {prompt, runtime} = this
     const named = ['secret-file', 'secret-env', 'secret-command', 'secret-stdin'] as const
@@ -180,6 +182,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   /** Ends the command unless the answer is yes. */
   protected async confirmed(question: string, yes: boolean): Promise<void> {
     if (yes || (await this.unwrap(this.prompt.confirm(question, '--yes')))) return
+
     this.fail('refused', 'cancelled: nothing was changed')
   }
 
@@ -204,6 +207,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   /** Deletes the API token on the server; false for a login with a password. */
   protected async revokeToken(context: ContextSettings): Promise<boolean> {
     if (context.login?.kind !== 'token') return false
+
     const access = this.createPve(await this.connectTo(context)).service(AccessService)
     await this.unwrap(access.deleteToken(context.login.id))
     return true
@@ -222,6 +226,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
 
     const learned = await connection.learnEndpoints()
     if (learned.isErr()) this.detail('cannot read the addresses of the other nodes; using only the configured ones')
+
     const {login} = context
     const tokenExpiresAt = login?.kind === 'token' ? await access.tokenExpiry(login.id) : undefined
     return {

@@ -112,9 +112,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   async #renewFingerprint(contexts: readonly ContextSettings[], server: Server): Promise<void> {
     const {endpoint, trust} = server
     if (trust.kind !== 'pin') return
+
     const names = contexts.filter((context) => isOutdated(context, server)).map(({name}) => name)
     if (names.length > 0) await this.unwrap(setTrust(this.environment, names, trust))
+
     for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
+
     await this.#adviseDeployments(names)
     for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint)) {
       pinFallback(context, {endpoint, fingerprint: trust.fingerprint}, this.environment)
@@ -146,6 +149,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   /** Tests a context's saved login. Returns undefined if it is missing, unreadable or rejected. */
   async #testSaved({login, name}: ContextSettings, {endpoint, trust}: Server): Promise<LoggedIn | undefined> {
     if (login === undefined) return undefined
+
     const checked = await this.tryConnection(provisionalContext(name, endpoint, trust, login)).andThen((connection) => {
       const access = this.createPve(connection).service(AccessService)
       return access.check().map(({version}) => ({access, connection, version}))
@@ -176,6 +180,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (trust.kind !== 'system' && endpoints[0] === endpoint) {
       await this.unwrap(setTrust(this.environment, [name], trust))
     }
+
     if (flags.use) await this.useContext(name)
     return {...saved, current: saved.current || flags.use}
   }
@@ -249,6 +254,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (replaced === undefined) return put()
     return keepTokenSecret(this.environment, replaced, context.login).asyncAndThen((keptFile) => {
       if (keptFile === undefined) return put()
+
       const warning = `this login replaces the API token of context ${context.name}; its secret is kept in ${keptFile}`
       return put()
         .andTee(() => this.warning(warning))
@@ -331,6 +337,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     if (requested === false) return undefined
     if (requested === undefined) {
       if (!this.prompt.possible) return undefined
+
       this.introduceQuestion(
         'With an API token, no password is stored here, and you can revoke it at any time.\nThe token has all permissions of its user. To limit it, use --role ROLE.',
       )
@@ -384,6 +391,7 @@ async function identityOf(
   access: AccessService,
 ): Promise<Pick<LoggedIn, 'tokenExpiresAt' | 'tokenId' | 'user'>> {
   if (login.kind === 'password') return {user: login.username}
+
   const tokenExpiresAt = await access.tokenExpiry(login.id)
   return {tokenId: login.id, ...(tokenExpiresAt !== undefined && {tokenExpiresAt})}
 }
@@ -400,6 +408,7 @@ function withTokenHint(failed: Failure, id: string): Failure {
   if (failed.kind === 'already-exists') {
     return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${shellWord(id)}`}
   }
+
   if (failed.details?.reason === 'token-policy') {
     const hint =
       'If the policy requires privilege separation, add --role ROLE, e.g. --role Administrator. Otherwise create a token in the web interface, and log in with --token-id'

@@ -127,10 +127,12 @@ function secretFrom(
   if (flags['secret-file'] !== undefined) {
     return okAsync({kind: 'file', path: path.resolve(runtime.cwd, flags['secret-file'])})
   }
+
   if (flags['secret-env'] !== undefined) return okAsync({kind: 'env', variable: flags['secret-env']})
   if (flags['secret-command'] !== undefined) {
     return commandSource(flags['secret-command']).asyncAndThen((source) => okAsync(source))
   }
+
   const secret = flags['secret-stdin']
     ? new ResultAsync(firstLineOf(runtime))
     : prompt.secret(question, '--secret-stdin, --secret-file, --secret-env or --secret-command')

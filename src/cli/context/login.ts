@@ -43,6 +43,7 @@ export function endpointOf(url: string): ResultAsync<string, Failure> {
 export function contextNameOf(endpoint: string): string {
   const {hostname} = new URL(endpoint)
   if (/^[\d.]+$/.test(hostname)) return hostname
+
   const label = hostname.split('.')[0] ?? ''
   return /^[a-z\d][\w-]*$/i.test(label) ? label : 'pve'
 }
@@ -54,6 +55,7 @@ export function contextNameOf(endpoint: string): string {
  */
 export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Failure> {
   if (request.caFile !== undefined) return okAsync({kind: 'ca', file: request.caFile})
+
   const given = request.fingerprint === undefined ? undefined : normalizeFingerprint(request.fingerprint)
   if (request.fingerprint !== undefined && given === undefined) {
     return failAsync('usage', '--fingerprint: invalid SHA-256 fingerprint', {hint: 'use 32 hex bytes: AA:BB:…'})

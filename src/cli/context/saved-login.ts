@@ -45,6 +45,7 @@ function namesLogin(wanted: WantedLogin): boolean {
 function isWanted(login: Login, wanted: WantedLogin): boolean {
   if (login.kind === 'password') return !namesLogin(wanted)
   if (wanted['create-token'] === false) return false
+
   const [user, name] = login.id.split('!')
   const wantedId = wanted['token-id'] ?? `${wanted.user ?? user}!${wanted['token-name'] ?? name}`
   return wantedId === login.id

@@ -97,6 +97,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
     }
     const plan = await this.unwrap(orExisting(planClone(await this.pve(), request)))
     if (!('apply' in plan)) return this.present(plan, {text: createdText(plan, 0)})
+
     const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
     return runChange<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,

@@ -89,6 +89,7 @@ function chooseSource(
         })
       : ok(source)
   if (oci !== undefined) return onlyGuests({kind: 'oci', reference: oci.replace(/^(?:docker|oci):(?:\/\/)?/, '')})
+
   const name = template ?? machineClass?.template
   if (name?.includes(':') === true) return onlyGuests({kind: 'volume', volume: name})
   if (name !== undefined) {
@@ -161,6 +162,7 @@ function parseNicOptions(options: ContainerOptions): Result<Pick<ContainerSetup,
 
   const nothing: NetSpec = new Map()
   if (nets.length === 1 && nets[0] === 'none') return ok({net: nothing, nets: [], netless: true})
+
   const net = short.length === 0 ? ok<NetSpec, Failure>(nothing) : parseNetSpec(short.join(','), 'lxc')
   return Result.combine([net, Result.combine(nets.map((text) => parseNetSpec(text, 'lxc')))]).map(([first, all]) => ({
     net: first,
@@ -185,6 +187,7 @@ function parseFeatures(options: ContainerOptions): Result<Pick<ContainerSetup, '
       if (nesting === !isOn) {
         return fail('usage', 'nesting is turned both on and off', {hint: 'Set it only once', details})
       }
+
       nesting = isOn
     } else {
       features.push(feature)

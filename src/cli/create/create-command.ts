@@ -78,9 +78,11 @@ export abstract class GuestCreateCommand extends BaseCommand {
   protected override async answered(answers: Answers): Promise<void> {
     const [end] = answers['?end'] ?? []
     if (end === 'cancel') this.fail('interrupted', 'cancelled')
+
     const {file, name} = await this.settings()
     const node = /^save:(.*)/.exec(end ?? '')?.[1]
     if (node === undefined || file === undefined) return
+
     const {savedDefaults} = await import('./questions.js')
     const {saveNodeDefaults} = await import('../../config/contexts.js')
     const resources = await this.unwrap((await this.pve()).repository(Inventory).resources(undefined, 'all'))
@@ -166,6 +168,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
   /** The typed command with `--if-not-exists`. Undefined if it reads stdin, or if a pair or URL may contain a secret. */
   private finishCommand(): Advice | undefined {
     if (this.argv.some((word) => /=|:\/\/|^--?$|-stdin$/.test(word))) return undefined
+
     const typed = this.argv.filter((word) => word !== '--if-not-exists')
     return homelab`proxmox ${topicOf(this.guestType)} create ${typed} --if-not-exists`
   }
@@ -209,6 +212,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const prefix = several ? `${nameOf(preview)}: ` : ''
     const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
     if (reason !== undefined) this.detail(prefix + reason)
+
     for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prose`${prefix}${line}`)
   }
 

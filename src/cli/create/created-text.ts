@@ -41,6 +41,7 @@ export function createdText(guest: CreatedGuest | ExistingGuest, seconds: number
 
   const {node, source, status, task, upid} = guest
   if (task === undefined) return upid ?? ''
+
   const running = status === 'running' ? ' and started' : ''
   return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s`
 }

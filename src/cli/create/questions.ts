@@ -29,6 +29,7 @@ const isNetworkAddress = (text: string): boolean => {
   const [address = '', prefix = ''] = text.split('/')
   return isIPv4(address) && /^\d+$/.test(prefix) && Number(prefix) <= 32
 }
+
 const widest = (texts: readonly string[]): number => Math.max(0, ...texts.map((text) => text.length))
 const first = (answers: Answers, key: string): string | undefined => answers[key]?.[0]
 const isYes = (answers: Answers, key: string): boolean => first(answers, key) === 'yes'
@@ -196,6 +197,7 @@ function sourceQuestions(wizard: WizardContext): readonly Question[] {
   }
 
   if (wizard.type === 'lxc') return [{key: 'template', ask: 'From which template?', choices: templates}]
+
   const isFrom = (kind: string) => (answers: Answers) => first(answers, '?source') === kind
   return [
     {
@@ -308,6 +310,7 @@ function storageChoices({resources, type}: WizardContext, node: string | undefin
 export function savedDefaults(resources: ClusterResources, answers: Answers): Readonly<Record<string, string>> {
   const node = chosenNode(resources, answers)
   if (node === undefined) return {}
+
   const chosen = resources.storages.find(
     (storage) => storage.node === node && storage.storage === first(answers, '--storage'),
   )

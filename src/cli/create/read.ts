@@ -101,6 +101,7 @@ function checkStdin({file, ...flags}: ReadFlags): Result<void, Failure> {
       details: {field: '--user-data'},
     })
   }
+
   return file === '-' && readsLogin
     ? fail('usage', 'stdin can only be used once', {
         hint: 'Use a file: -f FILE',
@@ -151,6 +152,7 @@ export function machineClassNamed(environment: AppEnvironment, name: string): Re
   return loadConfiguration(environment).andThen(({machineClasses, files}) => {
     const found = Object.hasOwn(machineClasses, name) ? machineClasses[name] : undefined
     if (found !== undefined) return ok(found)
+
     const names = Object.keys(machineClasses)
     const near = closest(name, names)
     return fail('not-found', `machine class "${name}" not found`, {

@@ -52,6 +52,7 @@ export function requestedSettings(
   const typed = parseArguments(args, grammar)
   const file = findValue(typed, 'file')
   if (file === '') return failAsync('usage', 'missing file name after -f', {hint: 'The privileges depend on the file'})
+
   const specs: ResultAsync<readonly Fields[], Failure> =
     file === undefined ? okAsync([{}]) : readGuestSpecs(file, grammar.schema, runtime).map(({values}) => values)
   const isAboutGuest = ([flag]: Setting): boolean => flag === 'wait-for' || !Object.hasOwn(creationFlags, flag)
@@ -101,6 +102,7 @@ function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
     const next = words[index + 1] ?? '--'
     const value = takesValue && !word.startsWith('--no-') && !/^-./.test(next) ? (words[++index] ?? '') : ''
     if (found === undefined || word === '--no-download' || word === '--no-ssh-key') continue
+
     const [key = '', ...rest] = value.split('=')
     settings.push(found[0] === 'set' ? [key, rest.join('=')] : [found[0], value])
   }

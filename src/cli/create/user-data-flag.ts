@@ -26,10 +26,12 @@ export function readUserData(
   if (flags['print-native'] === true) {
     return failAsync('usage', '--user-data has no native command', {hint: 'Use --dry-run instead of --print-native'})
   }
+
   // The error for a missing file would print the text, with its secrets.
   if (path.includes('\n')) {
     return failAsync('usage', '--user-data takes a file, not its content', {hint: 'Use a path, or - for stdin'})
   }
+
   const [read, source] = path === '-' ? [readStdin(runtime), 'stdin'] : [readTextFile(path), path]
   return read.andThen((text) => new ResultAsync(parse(text, source)))
 }
@@ -44,6 +46,7 @@ export function withUserData(
   agentTimeoutMs: number | undefined,
 ): Result<VmCreateRequest, Failure> {
   if (file === undefined) return ok(request)
+
   const {cloudInit, hardware, password, source} = request
   // An installer reads the file itself, and the system that it installs starts much later.
   const isUnchanged = file.format === 'other' || source.kind === 'iso' || source.kind === 'empty'

@@ -38,6 +38,7 @@ export function unresolvedImages(
     const images: UnresolvedImage[] = []
     for (const {field, text, ...rest} of requested) {
       if (text === undefined) continue
+
       const parsed = yield* parseUnresolvedImage({...rest, text, storage}, localFiles?.get(text))
       const isIsoVolume = parsed === undefined && rest.content === 'iso'
       if (isIsoVolume && !/^[A-Za-z][\w.-]*:iso\/./.test(text)) {
@@ -50,6 +51,7 @@ export function unresolvedImages(
       if (rest.checksum !== undefined && (isIsoVolume || parsed?.kind === 'name')) {
         return fail('usage', '--checksum cannot verify a file on a storage', {hint: 'Leave out --checksum'})
       }
+
       if (parsed !== undefined) images.push(parsed)
     }
 

@@ -110,6 +110,7 @@ function parseFileSource(
   if (image !== undefined) {
     const source = {kind: 'image' as const, ...defined({imageStorage})}
     if (images.some(({text}) => text === image)) return ok({...source, image: {kind: 'volume', volume: image}})
+
     const digest: Result<Checksum | undefined, Failure> =
       checksum === undefined ? ok(undefined) : parseChecksum(checksum)
     return digest.andThen((desired) => parseImage(image, desired)).map((ref) => ({...source, image: ref}))

@@ -23,6 +23,7 @@ export function changedText(change: DeviceChange): Prose {
   const label = guestLabel(change)
   if (change.upid !== undefined && change.task === undefined) return change.upid
   if (!change.changed) return `${key} of ${label}: no changes${facts(change)}${restart(change)}`
+
   const warned = change.task?.outcome === 'warnings' ? `, with warnings (${change.task.exitStatus})` : ''
   const lines = [`${PAST[action](key, label)}${facts(change)}${warned}`, ...remarks(change)]
   if (action === 'resize' && change.disk !== undefined && hasStalePendingSize(change.disk)) {
@@ -30,6 +31,7 @@ export function changedText(change: DeviceChange): Prose {
       'the disk has grown, but its pending change could not be updated, and will show the old size after a restart',
     )
   }
+
   return joinProse(lines, '\n')
 }
 
@@ -79,6 +81,7 @@ function facts(change: DeviceChange | DevicePreview): string {
 
   if (nic !== undefined) return `: ${nicText(nic.next ?? nic)}`
   if (disk === undefined) return volume === undefined ? '' : `: ${volume}`
+
   const before = previousSizeBytes === undefined ? '' : `, before ${formatSize(previousSizeBytes)}`
   const from = previousStorage === undefined || previousStorage === disk.storage ? '' : `, from ${previousStorage}`
   // A resize or a move acts on the attached volume at once, even if another change is pending.

@@ -56,6 +56,7 @@ export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, 
     if (given.length === 0) {
       this.fail('usage', `nothing to change on ${disk}`, {hint: 'Add an option, such as --backup'})
     }
+
     const options = Object.fromEntries(given.map((flag) => [OPTIONS[flag], String(flags[flag])]))
     const disks = await this.use(DiskPlaceService)
     return disks.set(this.guestType, name, disk, options, await nodeShellOf(this))

@@ -13,6 +13,7 @@ const MAX_NAMES = 3
  */
 export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number, isTerminal = false): Prose {
   if (findings.length === 0) return 'no problems found'
+
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
   const blocks: Prose[] = []
@@ -24,6 +25,7 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
     // One command can fix several problems, so it is printed only once.
     const isNew = fix !== undefined && !fixes.has(String(fix))
     if (isNew) fixes.add(String(fix))
+
     const heading = isTerminal ? shortened(subject) : `${shortened(subject)}: ${message}`
     const explanation = evidence ? prose`${message}: ${evidence}` : message
     const lines = findingLines({

@@ -54,6 +54,7 @@ function columnsOf({fields, isNumbered, isSingle}: EntryKind): readonly Column<E
     ...(isSingle === true ? [] : [{key: 'id', header: isNumbered === true ? 'POS' : 'NAME', whole: true}]),
     ...Object.entries(fields).flatMap(([key, {isMinor, type}]): Column<Entry>[] => {
       if (type === 'secret') return []
+
       const format = type === 'time' ? asTime : undefined
       const isText = key === 'comment' || key === 'privileges'
       return [
@@ -176,6 +177,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
 
     // If earlier changes are applied as well, nothing can be undone, because their old values are not known.
     if (!isRisky || others.length > 0) return make(plan)
+
     const {riskyChangeOf} = await import('./risky-change.js')
     const entry =
       kind.alias !== undefined && plan.preview.action !== 'create'
@@ -194,6 +196,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
   private async finish(done: object, flags: ChangeFlags & {readonly apply?: boolean}, place: Place): Promise<object> {
     const {pending} = this.kind
     if (pending === undefined || flags['dry-run'] === true) return done
+
     const node = nodeOf(place)
     if (flags.apply === true) {
       this.progress.start('apply the changes')
@@ -304,6 +307,7 @@ export function setOf(kind: EntryKind) {
       const emptied = (flags['unset'] as string[] | undefined) ?? []
       const both = emptied.find((name) => (flags[name] ?? flags[`${name}-file`]) !== undefined)
       if (both !== undefined) this.fail('usage', `cannot set and unset ${both} at once`)
+
       const unset = clearable.flatMap(([name, {api}]) => (emptied.includes(flagOf(name)) ? [api] : []))
       const settings = {...(await this.wanted(target)), unset}
       const plan = await this.unwrap((await this.use(EntryService)).planSet(kind, place, id, settings))
@@ -342,6 +346,7 @@ export function deleteOf(kind: EntryKind) {
     /** Ends the command if firewall rules use the entry. Returns warnings. */
     protected async checkUnused({flags, id, place}: EntryTarget): Promise<Prose[]> {
       if (kind.itemType === undefined) return []
+
       const {FirewallDeletionService} = await import('../../services/resource/firewall/deletion.js')
       const deletion = await this.use(FirewallDeletionService)
       return this.unwrap(deletion.check(place, itemKey(kind.itemType, id), flags['force'] === true))

@@ -43,6 +43,7 @@ export function fieldFlags(
     Object.entries(fields).flatMap(([name, field]) => {
       const {flag: description, isRequired, type} = field
       if (description === undefined || !isWanted(field)) return []
+
       const flag = flagFor(description, field, path)
       return [
         [

@@ -73,6 +73,7 @@ export abstract class UndoableCommand extends BaseCommand {
     const reason = await checking.catch(messageOf)
     const undone = guard && (await this.settle(guard, reason))
     if (undone === undefined) return checking.then(() => making)
+
     const hint = undone.hint ?? remains
     return this.fail(undone.kind, undone.message, hint === undefined ? {} : {hint})
   }
@@ -84,6 +85,7 @@ export abstract class UndoableCommand extends BaseCommand {
   ): Promise<Result<void, Failure>> {
     const armed = await this.arm(change)
     if (armed.isErr()) return err(armed.error)
+
     const guard = armed.value
     const running = Promise.resolve().then(run)
     const checking = running.then((result) => {
@@ -97,9 +99,11 @@ export abstract class UndoableCommand extends BaseCommand {
   /** @returns `rolled-back` or `rollback-failed`, or undefined if the change is kept or was never made */
   private async settle(guard: Guard, reason: string | undefined): Promise<Failure | undefined> {
     if (reason !== undefined) this.progress.start('undo the change')
+
     const outcome = await guard.finish(reason)
     this.progress.stop()
     if (outcome.type === 'kept' || outcome.type === 'unchanged') return undefined
+
     const {outcomeText} = await import('./watchdog.js')
     const text = outcomeText(outcome)
     // After a signal, the error message only names the signal.
@@ -115,6 +119,7 @@ export abstract class UndoableCommand extends BaseCommand {
     const {startDetached} = await import('../process/detached.js')
     const prepared = await this.jobFor(change)
     if (prepared.isErr()) return cannotArm(prepared.error)
+
     const job = prepared.value
     const {stdin, stdout} = this.runtime.startWatchdog?.() ?? startDetached('__watchdog')
     const send = (message: Job | Order): void => void stdin.write(`${JSON.stringify(message)}\n`)
@@ -184,6 +189,7 @@ export abstract class UndoableCommand extends BaseCommand {
     const {signal} = guard
     const isFirewall = targets.some(({kind}) => kind === 'firewall')
     if (isFirewall && (await this.isBlocked(signal))) return 'it blocked this machine'
+
     this.progress.stop()
     guard.startCountdown()
     const ask = (limited: AbortSignal) =>
@@ -202,6 +208,7 @@ export abstract class UndoableCommand extends BaseCommand {
   private async isBlocked(signal: AbortSignal): Promise<boolean> {
     await this.runtime.sleep(FIREWALL_MS, signal)
     if (signal.aborted) return false
+
     const fresh = await this.connectTo(await this.settings())
     return (await fresh.request('get', '/version')).isErr()
   }

@@ -61,6 +61,7 @@ export async function runWatchdog(input: Readable, output: Writable, runtime: Ru
   const receive = receiver(input)
   const job = await receive<Job>()
   if (job === undefined) return
+
   const timing = timingOf(runtime)
   // A firewall that locks us out blocks new connections, so all requests share the one that is kept open.
   const connection = resumeSession(job.session, {clock: timing, random: timing.random}, 1)
@@ -102,6 +103,7 @@ export function outcomeText(outcome: WatchdogOutcome): string {
   if (outcome.type === 'failed') {
     return `cannot undo the change, so it may still be in effect: ${outcome.failure.message}`
   }
+
   if (outcome.type === 'undone') return `the change was undone: ${outcome.reason}`
   return outcome.type === 'kept' ? 'the change was confirmed' : 'nothing was changed'
 }

@@ -54,6 +54,7 @@ If you pass a checksum, a download that does not match is discarded. Without a c
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof FileDownloadCommand)
     if (this.content === 'import') await offerContent(this, 'import', flags, flags.storage)
+
     const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), args.source, flags))
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {

@@ -51,6 +51,7 @@ export function checksumFrom(
   names: readonly (string | undefined)[],
 ): ResultAsync<Checksum | undefined, Failure> {
   if (file === undefined) return okAsync(checksum)
+
   const known = [...new Set(compact(names))]
   return readTextFile(path.resolve(runtime.cwd, file)).andThen((text) => checksumIn(text, known, `"${file}"`))
 }

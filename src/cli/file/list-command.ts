@@ -30,6 +30,7 @@ export abstract class FileListCommand extends ListCommand<VolumeFile, FlagValues
     const service = await this.use(VolumeFileService)
     const {files, unread, unseen} = await this.unwrap(service.list(this.content, {node, storage}))
     for (const place of unseen) await this.warning(leftOut(place))
+
     for (const cause of unread) await this.warning(listingWarning(cause))
     if (unread.length > 0) this.endWith(EXIT_CODES.partial)
     return ok([...files])

@@ -10,6 +10,7 @@ const isFile = Result.fromThrowable((file: string) => statSync(file).isFile())
 /** The disk or ISO image at an absolute path. Undefined for any other file, which is uploaded as it is. */
 export function localImage(content: FileContent, file: string): PublishedImage | undefined {
   if (content === 'vztmpl' || !isFile(file).unwrapOr(false)) return undefined
+
   const image = parseUnresolvedImage({content, text: file}, file).unwrapOr(undefined)
   return image?.kind === 'local' ? image : undefined
 }

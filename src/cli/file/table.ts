@@ -28,6 +28,7 @@ export function transferredText(
   },
 ): string {
   if (file.upid !== undefined) return file.upid
+
   const {checksum, sizeBytes} = file
   if (!file.changed) return `${fileLabel(file)} already exists`
   return [

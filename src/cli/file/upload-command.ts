@@ -62,11 +62,14 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     const image = localImage(this.content, path.resolve(this.runtime.cwd, file))
     const name = flags.name ?? (image === undefined ? own : await this.unwrap(unpackedName(image)))
     if (name === undefined) this.fail('usage', 'missing name for the data on stdin', {hint: 'Add --name NAME'})
+
     const expected = await this.unwrap(checksumFrom(this.runtime, flags, [own, flags.name]))
     this.unwrap(checkSourceTag(normalFileName(name), expected))
     if (this.content === 'import') await offerContent(this, 'import', flags, storage)
+
     const isCompressed = image?.compression !== undefined
     if (isCompressed) this.note(`unpacking ${file}`)
+
     const source = await this.unwrap(
       isCompressed
         ? imageReader.open({...image, checksum: expected}, {signal: this.signal})
@@ -81,6 +84,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     if (verify && source.repeatable !== true) {
       this.fail('usage', 'a pipe cannot be read twice for --verify', {hint: 'Leave out --verify or --size'})
     }
+
     const uploads = await this.use(FileUploadService)
     const {content} = this
     const checksum = isCompressed ? undefined : expected
@@ -91,6 +95,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     if (!plan.preview.volume.endsWith(`/${flags.name ?? own}`)) {
       this.note(`the file will be stored as ${plan.preview.volume}`)
     }
+
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,
@@ -102,6 +107,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
 
 function plannedText({changes, node, receiver = node, replaces, sizeBytes, volume}: UploadPreview): string {
   if (changes === false) return `${volume} on ${node} already exists`
+
   const via = receiver === node ? '' : ` through ${receiver}`
   return `would upload ${formatSize(sizeBytes)} to ${volume} on ${node}${via}${replaces ? ', replacing the existing file' : ''}`
 }

@@ -16,6 +16,7 @@ export function changedSentence(changed: ConfigChange, past: string): Prose {
   const label = `${guestLabel(changed)} on ${changed.node}`
   if (!changed.changed) return `${label}: no changes`
   if (changed.upid !== undefined) return changed.upid
+
   const topic = topicOf(changed.type)
   const name = changed.name ?? changed.vmid
   const warned = changed.task?.outcome === 'warnings' ? ` with warnings (${changed.task.exitStatus})` : ''

@@ -62,6 +62,7 @@ The exit code is 0 if the configurations match and 1 if they differ.`
       all ? right.values : comparable(right.values, second === undefined ? undefined : right.side.vmid),
     )
     if (differences.length > 0) this.endWith(EXIT_CODES.differences)
+
     const text =
       differences.length === 0
         ? ''

@@ -42,15 +42,19 @@ If someone else changes the configuration while you edit, nothing is applied and
     const edited = await this.unwrap(editText(text, `${guest.type}-${guest.vmid}.conf`, this.runtime))
     const written = parseConfigText(edited.text)
     if (written.isErr()) return this.fail(kept(written.error, edited))
+
     const request = requestFor(reading, written.value)
     if (request === undefined) return this.#nothingDone(edited, reading)
+
     const plan = await configs
       .check(this.guestType, {...request, allowDuplicate: flags['allow-duplicate'], replace: flags.replace})
       .andThen((checked) => configs.planFor(reading, checked))
     if (plan.isErr()) return this.fail(kept(plan.error, edited))
     if (!flags.yes) await this.#confirm(plan.value, edited)
+
     const changed = await plan.value.apply({...this.waitOptions(flags), detach: !flags.wait})
     if (changed.isErr()) return this.fail(kept(changed.error, edited))
+
     await edited.discard()
     for (const text of changed.value.warnings ?? []) await this.warning(text)
     return this.present(changed.value, {text: changedSentence(changed.value, 'changed')})
@@ -58,8 +62,10 @@ If someone else changes the configuration while you edit, nothing is applied and
 
   async #confirm({preview: {changes}, reading}: ConfigPlan, edited: EditedText): Promise<void> {
     for (const line of differenceLines(changes)) this.note(line)
+
     const lost = changes.filter(({key, after}) => after === undefined && /^unused\d+$/.test(key)).map(({key}) => key)
     if (lost.length > 0) await this.warning(`the disk ${lost.join(', ')} is removed with its data`)
+
     const sure = await this.prompt.confirm(`Apply these changes to ${guestLabel(reading.guest)}?`, '--yes')
     if (sure.isErr()) this.fail(kept(sure.error, edited))
     else if (!sure.value) this.fail(kept(failure('refused', 'cancelled: nothing was changed'), edited))
@@ -92,6 +98,7 @@ function requestFor(
   )
   const differences = configDifferences(before, after)
   if (differences.length === 0) return undefined
+
   const set = differences.filter(({key}) => key in written).map(({key}) => [key, written[key] ?? ''])
   return {
     set: Object.fromEntries(set) as Record<string, string>,

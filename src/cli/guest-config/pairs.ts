@@ -34,6 +34,7 @@ export function readPairs(
   if ([...values.values()].filter((value) => value === '@-').length > 1) {
     return failAsync('usage', 'stdin can only be used for one key', {hint: 'Use files for the others: key=@FILE'})
   }
+
   return ResultAsync.combine(
     [...values].map(([key, value]) => readValue(value, runtime).map((text): [string, string] => [key, text])),
   ).map((entries) => Object.fromEntries(entries))

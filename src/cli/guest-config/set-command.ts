@@ -116,6 +116,7 @@ export async function setConfig(
 function refuseKeyWithoutEquals(command: BaseCommand, names: readonly string[]): void {
   const [, key = '', value = ''] = names
   if (names.length !== 3 || !FREQUENT_KEYS.has(key)) return
+
   command.fail('usage', `"${key}" is not a guest`, {hint: `did you mean: ${shellLine([`${key}=${value}`])}`})
 }
 
@@ -128,6 +129,7 @@ function refuseSharedName(
   const key = nameKey(type)
   const name = request.set[key]
   if (name === undefined || guests.length < 2) return
+
   command.fail('already-exists', `${key}=${name} would give ${guests.length} guests the same name`, {
     hint: 'Rename them one by one, or add --allow-duplicate',
     details: {field: key, value: name, vmids: guests.map(({vmid}) => vmid)},
@@ -143,6 +145,7 @@ async function confirmDiskDeletion(
 ): Promise<void> {
   const disks = (request.delete ?? []).filter((key) => /^unused\d+$/.test(key))
   if (disks.length === 0) return
+
   const owners = guests.map((guest) => guestLabel(guest)).join(', ')
   await confirm(command, `Remove the disk ${disks.join(', ')} of ${owners} and its data?`, flags)
 }

@@ -70,6 +70,7 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
 
   protected override async prepare(_guests: readonly Guest[], {none = false}: TagFlags): Promise<void> {
     if (none && this.words.length > 0) this.fail('usage', 'cannot combine --none with tags')
+
     const kind = this.action
     if (kind === 'rename') this.#edit = {kind, ...this.#fromTo(this.words)}
     else this.#edit = {kind, tags: none ? [] : this.unwrap(readTags(this.words))}

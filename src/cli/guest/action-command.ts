@@ -107,6 +107,7 @@ export async function confirmByName(
 ): Promise<void> {
   const [first] = plans
   if (first === undefined) return
+
   const isSingle = plans.length === 1
   const {name, vmid} = first.target
   const what = isSingle ? guestLabel(first.target) : `${plans.length} ${guestNoun(type)}s`
@@ -175,6 +176,7 @@ export abstract class GuestActionCommand<
     const guests = await this.narrow(selected, flags)
     const several = selection || names.length > 1 || guests.length !== selected.length
     if (guests.length === 0) this.note(`no ${guestNoun(this.selectedType)}s found`)
+
     await this.prepare(guests, flags)
     const asks = this.ask === 'always' || (this.ask === 'selection' && selection)
     return changeGuests<Preview, Change>(this, flags, {
@@ -240,6 +242,7 @@ export abstract class GuestActionCommand<
         ? guestLabel(first.target)
         : `${plans.length} ${guestNoun(this.selectedType)}s`
     for (const {target} of plans) this.note(`  ${guestLabel(target)} on ${target.node}, ${target.status}`)
+
     const verb = verbInProse(this.verb)
     await confirm(this, `${verb[0]?.toUpperCase()}${verb.slice(1)} ${what}?`, flags)
   }

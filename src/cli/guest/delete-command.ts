@@ -53,9 +53,11 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
   protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
     const [first] = names
     if (!flags['if-exists'] || first === undefined || isSelection(flags)) return super.select(names, flags)
+
     const guests = await this.use(GuestService)
     const find = (name: string) => guests.findForDeletion(this.guestType, name)
     if (names.length === 1) return [await this.unwrap(find(first))]
+
     const remaining = await this.withoutAbsent(names, find)
     return remaining.length === 0 ? [] : super.select(remaining, flags)
   }
@@ -63,12 +65,14 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
   protected override async narrow(guests: readonly Guest[], flags: DeleteFlags): Promise<readonly Guest[]> {
     const age = flags['older-than']
     if (age === undefined) return guests
+
     const {old, unknown} = await this.unwrap((await this.use(AgeService)).olderThan(guests, age, flags.selector ?? []))
     if (unknown.length > 0) {
       await this.warning(
         `not deleted, because their age is unknown: ${unknown.map((guest) => guestLabel(guest)).join(', ')}`,
       )
     }
+
     return old
   }
 

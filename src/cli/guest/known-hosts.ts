@@ -38,9 +38,11 @@ export class KnownHosts {
       const stored = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
       const current = keys.length === 0 ? stored : keys.map((key) => `${alias} ${key}\n`).join('')
       if (current !== stored) this.write(file, current)
+
       const hasKey = current !== ''
       if (!hasKey) {
         if (!fs.existsSync(marker)) return undefined
+
         // If ssh could not store the first key, it would accept any key at every connection.
         fs.appendFileSync(file, '', {mode: 0o600})
       }

@@ -41,6 +41,7 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
         return found.onNode(guests, flags.node)
       })
     if (!flags.ips || listed.isErr()) return listed
+
     this.columns = [...addressColumns, {key: 'address', default: false}]
     const {withAddresses} = await import('./addresses.js')
     const pve = await this.pve()

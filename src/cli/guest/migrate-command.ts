@@ -89,6 +89,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
     const {flags, names} = read
     const last = names.at(-1)
     if (last === undefined || flags.to !== AUTO || (names.length === 1 && !isSelection(flags))) return read
+
     const isNode = await this.unwrap((await this.use(MigrateService)).isNode(last))
     return isNode ? {names: names.slice(0, -1), flags: {...flags, to: last}} : read
   }

@@ -91,6 +91,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
     const conditions = flags['wait-for'] ?? []
     if (conditions.length === 0) return
     if (!flags.wait) this.fail('usage', '--no-wait contradicts --wait-for', {hint: 'leave one of them out'})
+
     const waits = await this.use(WaitService)
     await Promise.all(guests.map((guest) => this.unwrap(waits.check(guest, {conditions, any: false}))))
   }
@@ -118,6 +119,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
   protected override async stages(guests: readonly Guest[], flags: PowerFlags): Promise<Stage<Guest, StartedGuest>[]> {
     const direction = VERBS[this.verb][2]
     if (direction === undefined || flags.order === false || guests.length < 2) return [{targets: guests}]
+
     const service = await this.use(PowerService)
     const groups = startupGroups(await service.startups(guests, flags.parallel, this.signal), direction)
     return groups.map(({order, members}) => ({
@@ -125,6 +127,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
       title: order === undefined ? 'without a startup order' : `startup order ${order}`,
       pauseMs: (done) => {
         if (direction !== 'start' || !flags.wait) return 0
+
         const started = new Set(done.filter(({changed}) => changed).map(({vmid}) => vmid))
         return Math.max(
           0,

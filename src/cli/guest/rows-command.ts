@@ -65,6 +65,7 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
     const selected = await this.unwrap(finder.select(this.guestType, {names, selectors, all, allowEmpty: true}))
     const skipped = this.skipsStopped && isSelection(flags) ? selected.filter(({status}) => status === 'stopped') : []
     if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(nameOf).join(', ')}`)
+
     const rows = await this.rowsOfSeveral(selected.filter((guest) => !skipped.includes(guest)))
     return this.present<Row[], Row>(rows, {columns: [...ownerColumns, ...this.columns], empty: `no ${this.noun} found`})
   }

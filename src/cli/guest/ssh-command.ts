@@ -58,6 +58,7 @@ export abstract class GuestSshCommand extends BaseCommand {
     if (flags.user?.startsWith('-')) {
       this.fail('usage', `invalid value for --user: "${flags.user}"`, {hint: 'use a name, e.g. root'})
     }
+
     const guests = await this.use(GuestService)
     const addresses = await this.use(AddressService)
     const guest = await this.unwrap(guests.find(this.guestType, name))
@@ -86,9 +87,11 @@ export abstract class GuestSshCommand extends BaseCommand {
 
     const {address, insteadOf} = await this.unwrap(addresses.first(guest, request.filter))
     if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
+
     const target = targetAt(address.address)
     const hostKeys = new HostKeyService(await this.pve(), (await this.settings()).ssh)
     if (jump !== undefined) await this.unwrap(hostKeys.checkJumpTarget(guestLabel(guest), target.host))
+
     const known = await this.knownHost(hostKeys, guest, address, words)
     const config = known === undefined ? {} : hostKeyOptions(known, await ssh.effectiveSettings(target, userOptions))
     const options = {...userOptions, config}
@@ -113,6 +116,7 @@ export abstract class GuestSshCommand extends BaseCommand {
     const cause =
       end.exitCode === SSH_FAILED ? await boot.diagnose(guest, target.host, request, this.signal) : undefined
     if (cause !== undefined) await this.warning(cause)
+
     this.endWith(end.exitCode)
     return this.present({...execDocument(guest, end), address}, {text: ''})
   }
@@ -121,9 +125,11 @@ export abstract class GuestSshCommand extends BaseCommand {
   private async awaitFirstBoot(guest: Guest, hasCommand: boolean, options: WaitOptions): Promise<void> {
     const firstBoot = await this.use(FirstBootWaitService)
     if (!(await firstBoot.isRunning(guest, options))) return
+
     this.progress.stop()
     this.note(`cloud-init is still running in ${guestLabel(guest)}; a first boot may lock the package manager`)
     if (!hasCommand) return
+
     this.note('waiting for it to finish; --no-wait skips the wait, and "vm create --no-upgrade" the package upgrade')
     await this.unwrap(firstBoot.wait(guest, options))
   }
@@ -137,6 +143,7 @@ export abstract class GuestSshCommand extends BaseCommand {
   ): Promise<KnownHost | undefined> {
     // Our alias and our file only work together.
     if (setsOption(words, 'HostKeyAlias') || setsOption(words, 'UserKnownHostsFile')) return undefined
+
     const {endpoints} = await this.settings()
     const keys = await this.unwrap(hostKeys.read(guest, address))
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
@@ -156,6 +163,7 @@ export abstract class GuestSshCommand extends BaseCommand {
     const user = await this.unwrap((await this.use(HostService)).userOf(guest, images))
     if (user === undefined) return ''
     if (isUserName(user)) return user
+
     await this.warning(`${guestLabel(guest)}: ignored its invalid cloud-init user`)
     return ''
   }

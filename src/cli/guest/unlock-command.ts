@@ -38,6 +38,7 @@ export abstract class GuestUnlockCommand extends GuestActionCommand<GuestActionF
   ): Promise<void> {
     const locked = plans.filter(({plan}) => plan.isOk() && plan.value.changes)
     for (const {text} of locked) this.note(text)
+
     await super.question(locked, flags)
   }
 

@@ -49,6 +49,7 @@ export class Recording {
   async around({method, params, path}: WriteRequest, send: () => Promise<Reply>): Promise<Reply> {
     const report = await this.before({method, path, parameters: parametersOf(params)})
     if (CREATES_GUEST.test(path)) this.markCreated(params)
+
     let outcome: WriteOutcome = 'unknown'
     try {
       const reply = await send()
@@ -87,6 +88,7 @@ export class Recording {
 
   private save(changes: readonly RecordedChange[]): void {
     if (JSON.stringify(changes) === JSON.stringify(this.#saved)) return
+
     this.#saved = changes
     this.attempt(() => {
       this.#id ??= this.#store.reserve()

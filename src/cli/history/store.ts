@@ -59,6 +59,7 @@ export class HistoryStore {
     fs.mkdirSync(this.folder, {recursive: true, mode: 0o700})
     const ids = this.ids()
     for (const old of ids.slice(MAX_RECORDS - 1)) this.remove(old)
+
     for (let id = (ids[0] ?? 0) + 1; ; id++) {
       try {
         fs.writeFileSync(this.fileOf(id), '', {flag: 'wx', mode: 0o600})

@@ -41,6 +41,7 @@ function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
       hint: prose`To list them: ${homelab`context list`}`,
     })
   }
+
   if (words[0]?.startsWith('-') === true) {
     // The value of a flag may be a password.
     const flag = words[0].replace(/=.*/s, '')
@@ -82,6 +83,7 @@ class CommandTree {
     const command = this.#commands.get(known.join(' '))
     if (command === undefined || argv.length === 0) return undefined
     if (command.strict === false || Object.keys(command.args).length > 0) return undefined
+
     // The manifest leaves out the flags.
     const {baseFlags, flags} = await command.load()
     const names = Object.keys({...baseFlags, ...flags})
@@ -122,6 +124,7 @@ class CommandTree {
       ) {
         return this.#withoutVerb(topic, noun, [...given, ...words.slice(index)])
       }
+
       const commands = this.#commandsFor(topic, word, next)
       // The words are in another order, as in `create vm web` or `vm add disk web`.
       const inner = commands.length > 0 || COMMAND_WORDS.has(word) ? this.#topic(topic, next) : undefined
@@ -140,6 +143,7 @@ class CommandTree {
       }
 
       if (commands.length > 0) return commands.map((command) => this.#line(command, [...given, ...rest]))
+
       given.push(word)
     }
 
@@ -183,6 +187,7 @@ class CommandTree {
         ...[word, singular, `${guestTopic(start)} ${singular}`].map((candidate) => TOPIC_WORDS.get(candidate)),
       ]) {
         if (name === undefined || name === '') continue
+
         const path = [...start, ...name.split(' ')]
         if (start.length < from.length && COMMAND_WORDS.has(`${guestTopic(from)} ${name}`)) continue
         if (this.#isTopic(path)) return path
@@ -199,11 +204,14 @@ class CommandTree {
       [word, ...others].map((command) => [...start, command].join(' ')).filter((line) => this.isCommand(pathOf(line)))
     const here = topic.length === 0 ? [] : below(topic)
     if (here.length > 0) return here.slice(0, 1)
+
     const anywhere = own !== undefined || topic.length === 0 || guestTopic(topic) === 'vm' ? below([]) : []
     if (anywhere.length > 0) return anywhere
+
     // `restart db` most likely means a VM
     const ofVms = topic.length === 0 ? below(['vm']) : []
     if (ofVms.length > 0) return ofVms.slice(0, 1)
+
     const typo = closestTypo(word, this.#below(topic))
     if (typo !== undefined) return [[...topic, typo].join(' ')]
     return topic.length === 0 ? this.#endingWith(word) : []
@@ -232,6 +240,7 @@ class CommandTree {
     if (!READ_ONLY_COMMANDS.has(path.at(-1) ?? '')) {
       return [...full, ...(isProxmox && text === path.join(' ') ? args : [])]
     }
+
     const list = [...path.slice(0, -1), 'list']
     if (path.at(-1) === 'show' && given.length === 0 && this.isCommand(list)) return this.#line(list.join(' '), given)
     if (text !== path.join(' ')) return full.map((word) => word.replace('NAME', () => given[0] ?? 'NAME'))

@@ -95,6 +95,7 @@ export function jobText(plan: JobPlan): ChangeText<JobPreview, ChangedJob> {
     check: ({id}) => homelab`proxmox job show ${id}`,
     done({changed, changes, enabled, id, nextRunAt}) {
       if (!changed) return `job ${id}: no changes`
+
       const runs = nextRunAt === undefined || !enabled ? [] : [`  next run: ${asTime(nextRunAt)} ${localZoneLabel()}`]
       return [`job ${id} ${verb}d${enabled ? '' : ' (disabled)'}`, ...changeLines(changes), ...runs].join('\n')
     },

@@ -54,6 +54,7 @@ export class NodeRoutes {
     const {byNode} = this.pve.service(FoundRoutes)
     return new NodeSshService(this.pve, this.settings).target(node).andThen((direct) => {
       if (this.pve.simulatesHosts) return ok(direct)
+
       const route =
         byNode.get(node) ??
         safeTry(() => (this.settings.jump === true ? this.withJump(node, direct) : this.withFallback(node, direct)))
@@ -81,6 +82,7 @@ export class NodeRoutes {
     // Only the TCP connection is tested, so a wrong host key or a refused login never leads to another address.
     const endpoint = await this.#ssh.endpointOf(direct, {})
     if (endpoint === undefined) return ok(direct)
+
     const network = this.pve.service(ProbeService)
     const probed = yield* await network.tcp(endpoint.host, endpoint.port, {timeoutMs: CONNECT_MS})
     if (probed.ok) return ok(direct)
@@ -93,6 +95,7 @@ export class NodeRoutes {
   private async identified(node: string, target: NodeTarget, cause: string): Promise<Result<NodeTarget, Failure>> {
     const obstacle = await shellObstacle(node, shellOver(pipeTo(this.#ssh, target)))
     if (obstacle === undefined) return ok(target)
+
     const orJump = this.settings.jump === true ? '' : `, or connect through ${target.host}: ssh: {jump: true}`
     return fail('unreachable', `${cause}, so the login's host ${target.host} was tried: ${obstacle.reason}`, {
       hint: obstacle.hint ?? `Set the node's address in the context: ssh: {hosts: {${node}: ADDRESS}}${orJump}`,
@@ -106,11 +109,13 @@ export function pipeTo(ssh: Ssh, target: NodeTarget, config: SshOptions['config'
   return (node, words, {input, onOutput, signal}) =>
     safeTry(async function* () {
       if (signal?.aborted === true) return fail('interrupted', 'interrupted')
+
       const stop = new AbortController()
       let received: Result<void, Failure> = ok()
       const receive = async (bytes: Uint8Array): Promise<void> => {
         received = received.andThen(() => onOutput?.(bytes) ?? ok()).orTee(() => stop.abort())
       }
+
       const {exitCode, ...output} = yield* ssh.run(target, {
         line: rootLine(target, words),
         batch: true,
@@ -123,6 +128,7 @@ export function pipeTo(ssh: Ssh, target: NodeTarget, config: SshOptions['config'
       yield* received
       const stderr = Buffer.from(output.stderr).toString()
       if (exitCode === 0) return ok({stdout: Buffer.from(output.stdout).toString(), stderr})
+
       const said = trimmedLines(stderr).slice(-3).join('; ')
       const help = exitCode === SSH_FAILED ? {hint: nodeSshHint(node, target)} : {}
       return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`, help)

@@ -26,6 +26,7 @@ export function runAsRoot(
     })
     .andThen(({exitCode, stderr}) => {
       if (exitCode === 0) return okAsync(undefined)
+
       const said = Buffer.from(stderr).toString('utf8').trim() || `exit code ${exitCode}`
       return failAsync(exitCode === 255 ? 'unreachable' : 'task-failed', said, {details: {exitCode}})
     })

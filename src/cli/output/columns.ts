@@ -55,6 +55,7 @@ export function fieldAt(row: unknown, path: string): unknown {
   let value = row
   for (const part of path.split('.')) {
     if (typeof value !== 'object' || value === null) return undefined
+
     value = (value as Record<string, unknown>)[part]
   }
 
@@ -64,6 +65,7 @@ export function fieldAt(row: unknown, path: string): unknown {
 /** Derives a heading from a key: `memoryBytes` -> `MEMORY BYTES`, `placement.node` -> `NODE`. */
 export function columnHeader<Row>(column: Column<Row>): string {
   if (column.header !== undefined) return column.header
+
   const last = column.key.slice(column.key.lastIndexOf('.') + 1)
   return last.replaceAll(/([a-z\d])([A-Z])/g, '$1 $2').toUpperCase()
 }
@@ -78,10 +80,12 @@ export function selectColumns<Row>(
   wide = false,
 ): Result<readonly Column<Row>[], Failure> {
   if (names === undefined) return ok(wide ? columns : columns.filter((column) => column.default !== false))
+
   const selected: Column<Row>[] = []
   for (const name of names) {
     const column = findColumn('--columns', name, columns)
     if (column.isErr()) return err(column.error)
+
     selected.push(column.value)
   }
 
@@ -98,9 +102,11 @@ export function sortRows<Row>(
   sort: string | undefined,
 ): Result<readonly Row[], Failure> {
   if (sort === undefined) return ok(rows)
+
   const [name = '', direction = 'asc', ...rest] = sort.split(':')
   const column = findColumn('--sort', name, columns)
   if (column.isErr()) return err(column.error)
+
   const {key} = column.value
   if (rest.length > 0 || (direction !== 'asc' && direction !== 'desc')) {
     return fail('usage', `--sort: invalid direction in "${sort}"`, {
@@ -127,6 +133,7 @@ function findColumn<Row>(flag: string, name: string, columns: readonly Column<Ro
     columns.find(({key}) => key === name) ?? columns.find(({key}) => key.toLowerCase() === name.toLowerCase())
   if (exact !== undefined) return ok(exact)
   if (desired === '') return err(unknownColumn(flag, name, columns))
+
   const heading = (column: Column<Row>) => plainName(columnHeader(column))
   const titled = columns.filter((column) => heading(column) === desired)
   const found =
@@ -134,6 +141,7 @@ function findColumn<Row>(flag: string, name: string, columns: readonly Column<Ro
       ? titled
       : columns.filter((column) => [plainName(column.key), heading(column)].some((known) => known.startsWith(desired)))
   if (found.length === 0) return err(unknownColumn(flag, name, columns))
+
   // `mem` means MEMORY, even if there is also a column MEMORY USED.
   const shortest = found.find((column) =>
     found.every(
@@ -141,6 +149,7 @@ function findColumn<Row>(flag: string, name: string, columns: readonly Column<Ro
     ),
   )
   if (shortest !== undefined) return ok(shortest)
+
   const keys = found.map(({key}) => key)
   return fail('usage', `${flag}: "${name}" matches several columns`, {
     hint: `use one of ${keys.join(', ')}`,

@@ -6,6 +6,7 @@ import {asBytes} from './human.js'
 export function diskText({key, kind, mountPath, sizeBytes, storage, volume}: DiskLine): string {
   if (kind === 'cdrom') return `${key}: CD-ROM, ${volume === 'none' ? 'empty' : volume}`
   if (kind === 'cloudinit') return `${key}: cloud-init drive`
+
   const facts = joined(
     sizeBytes && storage ? `${asBytes(sizeBytes)} on ${storage}` : volume,
     kind !== 'rootfs' && mountPath && `mounted at ${mountPath}`,

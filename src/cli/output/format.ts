@@ -16,6 +16,7 @@ export function wantsErrorDocument(
   const end = argv.indexOf('--')
   const words = end === -1 ? argv : argv.slice(0, end)
   if (words.some((word) => /^--jq(=|$)/.test(word))) return false
+
   let output = env['HOMELAB_OUTPUT']
   for (const [i, word] of words.entries()) {
     if (/^--json(=|$)/.test(word)) return true

@@ -51,6 +51,7 @@ export class Hints {
     if (!hasAdvice(value)) return value
     if (value instanceof Advice) return this.adapt(value) as T
     if (Array.isArray(value)) return value.map((item: unknown) => this.inFields(item)) as T
+
     const fields = value as Record<string, unknown>
     const hints = (fields['kind'] ?? fields['code']) === 'permission' ? this.forGrants : this
     return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, hints.inFields(field)])) as T
@@ -58,6 +59,7 @@ export class Hints {
 
   #adaptLine(line: CommandLine): CommandLine {
     if (line.place.kind !== 'this-computer' || 'isAdapted' in line) return line
+
     const commands = line.commands.map((command) =>
       mapOwnCommands(command, (words) => this.#withContext(this.options.change?.(words) ?? words)),
     )
@@ -72,10 +74,12 @@ export class Hints {
     const words = command.slice(1, end).filter((word) => typeof word === 'string')
     // A hint that repeats the typed command line has the flag already, and a second one is refused.
     if (context === undefined || typedContext(words) !== undefined || words.includes('--help')) return command
+
     const [topic = '', verb] = words
     if (topic === 'auth' && verb === 'login') {
       return words.includes('--name') ? command : command.toSpliced(3, 0, '--name', context)
     }
+
     return this.#usesContext(topic, verb) ? command.toSpliced(1, 0, '-c', context) : command
   }
 

@@ -12,12 +12,14 @@ export const asShareOf = (used: number | undefined, all: number | undefined): st
   if (used === undefined || all === undefined) {
     return used === undefined && all === undefined ? undefined : asBytes(used ?? all)
   }
+
   return `${asBytes(used)} of ${asBytes(all)}${all > 0 ? ` (${asPercent(used / all)})` : ''}`
 }
 
 /** Formats usage in the unit of the total: `3.2/8 GiB`. Without any usage, as for a stopped guest, only the total. */
 export const asShortShare = (usedBytes: number | undefined, totalBytes: number): string => {
   if (!usedBytes || !totalBytes) return formatSize(totalBytes)
+
   const used = usedBytes / 1024 ** Math.floor(Math.log2(totalBytes) / 10)
   return `${Number(used.toFixed(used >= 100 ? 0 : 1))}/${formatSize(totalBytes)}`
 }
@@ -42,6 +44,7 @@ export const asUptime = (value: unknown): string => (typeof value === 'number' ?
 /** Formats a fraction: 0.254 -> `25%`. Values below one percent get one decimal. */
 export const asPercent = (value: unknown): string => {
   if (typeof value !== 'number') return String(value)
+
   const percent = value * 100
   return `${percent.toFixed(percent > 0 && percent < 1 ? 1 : 0)}%`
 }

@@ -55,6 +55,7 @@ async function runTask(task: JqTask, signal?: AbortSignal): Promise<Result<strin
 function startWorker(task: JqTask): Worker {
   const bundled = new URL('../cli/output/jq-worker.js', import.meta.url)
   if (existsSync(bundled)) return new Worker(bundled, {workerData: task})
+
   // When run from the sources, a thread does not inherit the loader of the process.
   const source = JSON.stringify(new URL('jq-worker.ts', import.meta.url).href)
   const code = `require('node:module').createRequire(${source})('tsx/esm/api').register(); import(${source})`

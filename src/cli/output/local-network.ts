@@ -10,6 +10,7 @@ const ADVICE =
  */
 export function withLocalNetworkHint(failed: Failure, platform: NodeJS.Platform): Failure {
   if (platform !== 'darwin' || failed.kind !== 'unreachable') return failed
+
   const {details = {}} = failed
   const attempts = details.endpoints ?? [details]
   if (attempts.every(({reason}) => reason !== 'unreachable')) return failed

@@ -52,6 +52,7 @@ export async function render<Row>(
   // Checked for every format, so that a wrong name is also reported when the output is JSON.
   const selected = selectColumns(columns, options.columns, options.wide)
   if (selected.isErr()) return err(selected.error)
+
   const sorted = sortRows(rows, columns, options.sort)
   if (sorted.isErr()) return err(sorted.error)
 
@@ -75,6 +76,7 @@ export async function render<Row>(
 
     case 'table': {
       if (view.text !== undefined) return ok(await renderText(view.text, view, options))
+
       const isList = view.rows !== undefined || Array.isArray(value)
       if (!isList) return ok(renderFields(rows[0] as Row, selected.value, options.hints, options.terminalWidth))
 
@@ -207,6 +209,7 @@ export function jsonText(value: unknown): string {
 /** The value that `-o name` prints for a row: the one that other commands take as their argument. */
 function rowName(row: unknown, nameKey?: string): string {
   if (typeof row !== 'object' || row === null) return String(row)
+
   for (const key of [...(nameKey === undefined ? [] : [nameKey]), 'name', 'vmid', 'upid', 'id', 'target', 'url']) {
     const value = fieldAt(row, key)
     // A guest whose name is a number could be confused with another guest's VMID.

@@ -21,8 +21,10 @@ export async function reportFailure(cause: Failure, runtime: Runtime, withDocume
   const message = trimmedLines(failed.message).map((line) => printable(line))
   const lines = [labelled('error:', message.join('\n  '), (label) => bold(red(label)), runtime)]
   if (failed.upid !== undefined) lines.push(`${dim('task:')} ${printable(failed.upid)}`)
+
   for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(withoutLongArguments(line))}`))
   if (failed.hint !== undefined) lines.push(labelled('hint:', hintText(failed.hint), bold, runtime))
+
   runtime.stderr.write(`${lines.join('\n')}\n`)
   if (withDocument) runtime.stdout.write(jsonText(jsonOutput(withWholeSeconds(failureDocument(failed)))))
 }

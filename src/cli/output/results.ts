@@ -90,6 +90,7 @@ export function failedText({error, target}: {readonly error: Failure; readonly t
 export function exitCodeOfResults(done: readonly TargetResult<unknown>[], requested: number): number {
   const failures = done.filter((result) => !result.ok).map(({error}) => error)
   if (failures.length === 0) return 0
+
   const codes = new Set(failures.map((failed) => exitCodeOf(failed)))
   const [only] = codes
   const haveAllFailed = failures.length === requested && failures.length === done.length

@@ -32,6 +32,7 @@ const SHORT_WORDS: ReadonlySet<string> = new Set(['AGE', 'AT', 'HOW', 'KEY', 'NE
 /** Formats a table; empty if there are no rows. */
 export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<Row>[], options: TableOptions): string {
   if (rows.length === 0) return ''
+
   const measured = columns.map((column) => {
     const cells = rows.map((row) => cellText(row, column, options.hints))
     const lines = options.header ? [printable(columnHeader(column)), ...cells] : cells
@@ -125,6 +126,7 @@ function cellText<Row>(row: Row, column: Column<Row>, hints?: Hints): string {
 function formatCell<Row>(row: Row, column: Column<Row>, hints?: Hints): Prose {
   const value = fieldAt(row, column.key)
   if (value === undefined || value === null) return '-'
+
   const text = column.format ? column.format(value, row) : plainText(value)
   return hints?.adapt(text) ?? text
 }
@@ -158,6 +160,7 @@ function chooseByRank<Row>(
   {maxWidth, mayDrop = true}: TableOptions,
 ): readonly Measured<Row>[] {
   if (maxWidth === undefined || !mayDrop) return all
+
   const chosen = new Map<Column<Row>, Measured<Row>>()
   for (const entry of all.toSorted((a, b) => (a.column.rank ?? 0) - (b.column.rank ?? 0))) {
     const {column, right, width} = entry
@@ -176,6 +179,7 @@ function chooseByRank<Row>(
  */
 function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: TableOptions): readonly Measured<Row>[] {
   if (maxWidth === undefined) return all
+
   const isEssential = ({column}: Measured<Row>) =>
     column.whole ?? (column.format === asTime || ESSENTIAL.test(column.key))
   for (let shown = all; ;) {
@@ -189,6 +193,7 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
     const optional = shown.filter((entry) => !isEssential(entry) && entry.column.isText !== true)
     const victim = optional.findLast(({column}) => !column.dropLast) ?? optional.at(-1)
     if (!mayDrop || victim === undefined) return shown
+
     shown = shown.filter((entry) => entry !== victim)
   }
 }
@@ -206,6 +211,7 @@ function shorten<Row>(
     )
     const most = Math.max(...spare)
     if (most <= 0) return undefined
+
     const at = spare.indexOf(most)
     widths[at] = (widths[at] ?? 0) - 1
   }

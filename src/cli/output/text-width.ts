@@ -6,6 +6,7 @@ const PIECE = /.{1,1000}/gsu
 /** Width of a text in terminal cells: two for wide East Asian characters and emoji, none for combining marks. */
 export function textWidth(text: string): number {
   if (isPlain(text)) return text.length
+
   let width = 0
   for (const [piece] of text.matchAll(PIECE)) width += stringWidth(piece)
   return width
@@ -14,11 +15,13 @@ export function textWidth(text: string): number {
 /** Shortens a text to at most `width` cells, with `…` at its end. */
 export function truncate(text: string, width: number): string {
   if (textWidth(text) <= width) return text
+
   let used = 0
   let kept = ''
   for (const cluster of clusters(text)) {
     const next = stringWidth(cluster)
     if (used + next > width - 1) break
+
     used += next
     kept += cluster
   }
@@ -29,6 +32,7 @@ export function truncate(text: string, width: number): string {
 /** Shortens a text with `…` in the middle, because the end of a volume name is as important as its start. */
 export function truncateMiddle(text: string, width: number): string {
   if (textWidth(text) <= width) return text
+
   const start = truncate(text, Math.ceil(width / 2))
   let end = text.slice(-width)
   while (textWidth(start + end) > width) end = end.slice(1)

@@ -76,6 +76,7 @@ function splitIntoLines(text: Prose): Line[] {
 
 function layOut({commands, texts}: Line, width: number): string[] {
   if (commands.length === 0) return wrapLine(texts[0]!, width, HANGING_INDENT)
+
   const indent = lineIndent(texts[0]!)
   const [lead = '', ...following] = withoutPunctuation(texts)
   const lines = lead === '' ? [] : wrapLine(indent + lead, width, HANGING_INDENT)
@@ -95,8 +96,10 @@ function withoutPunctuation([first = '', ...following]: readonly string[]): stri
   for (const text of following) {
     const closing = /^["'`).,;:?]*/.exec(text)![0]
     if (/^["'`]/.test(closing)) texts.push(texts.pop()!.replace(/["'`]$/, ''))
+
     const opening = closing.includes(')') ? texts.findLastIndex((earlier) => /\([^()]*$/.test(earlier)) : -1
     if (opening !== -1) texts[opening] = withoutOpenParenthesis(texts[opening]!)
+
     texts.push(text.slice(closing.length))
   }
 
@@ -115,6 +118,7 @@ function withoutOpenParenthesis(text: string): string {
 /** Quotations, links and paths stay on one line even if they are too long. */
 function wrapLine(line: string, width: number, hangingIndent: string): string[] {
   if (textWidth(line) <= width || PREFORMATTED.test(line)) return [line]
+
   const indent = lineIndent(line)
   const [first = '', ...rest] = line.match(WORD) ?? []
   const lines = [indent + first]

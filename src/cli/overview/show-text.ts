@@ -84,6 +84,7 @@ function usageFields({cpus, cpuUsage, fileSystems = [], memoryBytes, memoryUsedB
 function hardwareFields({config, disks = [], nics = [], pending}: ShownGuest): Field[] {
   // Without the pending changes, `config` does not tell what is attached.
   if (pending === undefined) return []
+
   const active = {...config, ...Object.fromEntries(pending.map(({key, value}) => [key, value]))}
   const devices = Object.entries(active).filter(([key, value]) => /^(?:usb|hostpci|dev)\d+$/.test(key) && value)
   return [
@@ -120,6 +121,7 @@ function fieldLines([label, ...values]: Field, {hints, width}: Screen): string[]
   const lines: string[] = []
   for (const value of values) {
     if (!value) continue
+
     const isPlain = typeof value === 'string'
     const wrapped = wrapProse(isPlain ? printable(value) : hints.adapt(value), valueWidth).trimStart()
     // A command is never shortened, because it must work when it is copied.
@@ -141,6 +143,7 @@ function limited(lines: readonly string[]): readonly string[] {
 /** Names only the options that differ: `set ssd=1`, `tag=10 -> tag=20`. */
 function pendingText({deleted, key, pending, value}: PendingValue): string {
   if (deleted) return 'remove'
+
   const [before, after] = [optionsOf(value), optionsOf(pending)]
   const removed = before.filter((option) => !after.includes(option)).join(', ')
   const added = after.filter((option) => !before.includes(option)).join(', ')

@@ -20,6 +20,7 @@ export function browserCommand({env, platform}: Desktop): readonly string[] {
 export async function openBrowser(url: string, desktop: Desktop): Promise<boolean> {
   const [program, ...args] = browserCommand(desktop)
   if (!program) return false
+
   const {spawn} = await import('node:child_process')
   // These variables can hold credentials.
   const env = Object.fromEntries(Object.entries(desktop.env).filter(([name]) => !name.startsWith('HOMELAB_')))

@@ -61,6 +61,7 @@ export class CodeCache {
   #writeAll(): void {
     fs.mkdirSync(this.folder, {mode: 0o700, recursive: true})
     if (!isPrivate(this.folder)) return
+
     removeOld(this.folder)
     // Tell backup tools that this is a cache, so that its changes do not look like data loss (https://bford.info/cachedir).
     fs.writeFileSync(path.join(this.folder, 'CACHEDIR.TAG'), 'Signature: 8a477f597d28d172789f06886806bc55')

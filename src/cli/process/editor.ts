@@ -36,6 +36,7 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
   const line = command || (runtime.platform === 'win32' ? 'notepad' : 'vi')
   const [program, ...args] = splitCommand(line) ?? []
   if (program === undefined) return fail('usage', `unclosed quote in editor command "${command}"`)
+
   const folder = await fs.mkdtemp(path.join(os.tmpdir(), 'homelab-'))
   const file = path.join(folder, fileName)
   const discard = () => fs.rm(folder, {recursive: true, force: true})
@@ -46,6 +47,7 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
   const ended = await run(editor, runtime)
   const edited = await readTextFile(file)
   if (ended === 0) return edited.map((content) => ({text: content, file, discard}))
+
   const failed =
     typeof ended === 'number'
       ? failure('refused', `editor ${program} exited with code ${ended}; nothing was changed`)
@@ -54,6 +56,7 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
   if (edited.unwrapOr(text) !== text) {
     return err({...failed, hint: `Your text is in ${file}`, details: {editedFile: file}})
   }
+
   await discard()
   return err(failed)
 }

@@ -23,14 +23,17 @@ export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): 
       const answer = await ask(at, signal, ca)
       if (answer.isErr()) return err(signal.aborted && !isTimeLimitAbort(signal) ? interrupted(url) : answer.error)
       if (typeof answer.value === 'string') return ok(answer.value)
+
       const next = new URL(answer.value.location, at)
       const isSafe = next.protocol === 'https:' || (next.protocol === 'http:' && new URL(at).protocol === 'http:')
       if (!isSafe) return err(cannot('protocol-error', url, `redirects to ${next.protocol}//${next.host}`))
+
       at = next.href
     }
 
     return err(cannot('protocol-error', url, `more than ${MAX_REDIRECTS} redirects`))
   }
+
   return async (url, signal) => withTimeLimit(timeoutMs, (ended) => read(url, ended), signal)
 }
 

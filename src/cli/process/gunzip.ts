@@ -23,6 +23,7 @@ class Input {
     while (this.#pending.length < count) {
       const next = await this.chunks.next()
       if (next.done === true) break
+
       this.#pending = Buffer.concat([this.#pending, next.value])
     }
 
@@ -49,6 +50,7 @@ export async function* gunzip(chunks: AsyncIterable<Uint8Array>): AsyncIterable<
 
       const trailer = await input.peek(TRAILER_BYTES)
       if (trailer.length < TRAILER_BYTES || trailer.readUInt32LE() !== checksum) throw new Error('wrong checksum')
+
       input.skip(TRAILER_BYTES)
     } while (startsMember(await input.peek(MAGIC.length)))
   } finally {
@@ -63,6 +65,7 @@ function startsMember(bytes: Buffer): boolean {
 
 function headerLength(bytes: Buffer): number {
   if (!startsMember(bytes)) throw new Error('not in gzip format')
+
   const flags = bytes.readUInt8(3)
   let length = FIXED_HEADER_BYTES
   if (flags & FLAGS.extra) length += 2 + bytes.readUInt16LE(length)
@@ -80,6 +83,7 @@ async function* inflate(input: Input): AsyncIterable<Buffer> {
       await new Promise((resolve) => inflater.write(bytes, resolve))
       // The inflater leaves bytes unused only at the end of its stream.
       if (inflater.bytesWritten < skipped + bytes.length) return
+
       input.skip(bytes.length)
       skipped += bytes.length
     }

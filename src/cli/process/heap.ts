@@ -15,6 +15,7 @@ export function limitHeapGrowth(fromBytes = LARGE_HEAP_BYTES): void {
     setFlagsFromString('--semi-space-growth-factor=1')
     const observer = new PerformanceObserver(() => {
       if (getHeapStatistics().used_heap_size < fromBytes) return
+
       observer.disconnect()
       setFlagsFromString('--heap-growing-percent=30')
     })

@@ -48,9 +48,11 @@ export const imageReader: ImageReader = {
   async open(image, options) {
     const unpacker = unpackerFor(image.compression)
     if (unpacker.isErr()) return err(unpacker.error)
+
     const unpack = unpacker.value
     const opened = await reading(image, options, () => publishedFile(image, options))
     if (opened.isErr()) return opened
+
     const file = opened.value
     const size = await reading(image, options, async () => {
       await verify(image, file, options)
@@ -71,6 +73,7 @@ async function reading<T>(
   } catch (error) {
     if (signal?.aborted === true) return fail('interrupted', `interrupted while reading ${stem}; nothing was stored`)
     if (error instanceof StreamError) return err(error.failed)
+
     // fetch reports network errors as the cause.
     const {cause, message} = error as Error
     if (cause instanceof Error) return fail('unreachable', `cannot download ${stem}: ${cause.message}`)
@@ -85,9 +88,11 @@ async function publishedFile(image: PublishedImage, options: ImageReadOptions): 
   if (kind === 'local') {
     return {sizeBytes: statSync(location).size, repeatable: true, pieces: () => createReadStream(location), close}
   }
+
   const {signal = new AbortController().signal} = options
   const saved = await fromStream(download(image, options), close, {signal})
   if (saved.isOk()) return saved.value
+
   const hint = 'Set TMPDIR to a folder with more space'
   throw new StreamError(failure('no-capacity', `not enough space in ${os.tmpdir()} to download ${stem}`, {hint}))
 }
@@ -108,8 +113,10 @@ async function* download({location, stem}: PublishedImage, options: ImageReadOpt
     await body?.cancel()
     const target = headers.get('location')
     if (target === null) throw new Error(`${url.host} returned ${status}`)
+
     const next = new URL(target, url)
     if (!['https:', url.protocol].includes(next.protocol)) throw new Error(`${url.host} redirects to an insecure URL`)
+
     url = next
   }
 
@@ -118,6 +125,7 @@ async function* download({location, stem}: PublishedImage, options: ImageReadOpt
 
 async function verify({checksum, stem}: PublishedImage, file: UploadSource, options: ImageReadOptions): Promise<void> {
   if (checksum === undefined) return
+
   const {algorithm, value} = checksum
   const actual = await hashOf(withProgress(file.pieces(), `verify ${stem}`, file.sizeBytes, options), algorithm)
   if (actual !== value) throw new Error(`its ${algorithm} checksum is ${actual} instead of ${value}`)
@@ -131,6 +139,7 @@ async function unpackedSize(
   options: ImageReadOptions,
 ): Promise<number> {
   if (image.compression === undefined) return file.sizeBytes
+
   const compressed = withProgress(file.pieces(), `unpack ${image.stem}`, file.sizeBytes, options)
   let sizeBytes = 0
   for await (const chunk of unpack(compressed)) sizeBytes += chunk.length

@@ -19,6 +19,7 @@ export interface LocalSource {
  */
 export function localSource(runtime: Runtime, file: string): ResultAsync<LocalSource, Failure> {
   if (file === '-') return new ResultAsync(Promise.resolve(ok({bytes: asBytes(runtime.stdin)})))
+
   const full = path.resolve(runtime.cwd, file)
   return ResultAsync.fromPromise(stat(full), (error) => cannot('read', file, error)).andThen(
     (stats): Result<LocalSource, Failure> =>
@@ -58,6 +59,7 @@ export function localSink(runtime: Runtime, file: string, sourceName: string): R
   if (file === '-') {
     return new ResultAsync(Promise.resolve(ok({sink: stdoutSink(runtime), path: '-', replacesFile: false})))
   }
+
   return ResultAsync.fromPromise(openSink(runtime, file, sourceName), (error) => cannot('write', file, error))
 }
 

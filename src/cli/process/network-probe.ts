@@ -42,6 +42,7 @@ export const networkProbe: NetworkProbe = {
         const options = {agent: false, headers, signal, ...trust, ...lookupOptions(chain.url.hostname)}
         request = client.get(chain.url, options, onResponse).on('error', (error) => done(refusal(host, error)))
       }
+
       const onResponse = (response: IncomingMessage): void => {
         const status = response.statusCode ?? 0
         const step = chain.follow(response)

@@ -13,6 +13,7 @@ export function processStreams(platform = process.platform): RawStreams {
     isTerminal: Boolean(stdin.isTTY),
     raw() {
       if (!stdin.isTTY) return () => {}
+
       // Node's raw mode still converts line feeds, which breaks full-screen programs.
       const enter = (): void => {
         stdin.setRawMode(true)

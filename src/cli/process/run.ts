@@ -98,6 +98,7 @@ async function feed(
   ended: Promise<unknown>,
 ): Promise<void> {
   if (sink === null || source === 'none') return
+
   let open = true
   const closed = new Promise<void>((resolve) => sink.once('error', () => resolve()))
   const over = Promise.race([ended.catch(() => {}), closed]).then(() => {

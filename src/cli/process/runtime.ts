@@ -109,12 +109,14 @@ export function processRuntime(): Runtime {
       if (signal === 'SIGHUP') {
         process.once(signal, () => process.once('exit', () => process.kill(process.pid, 'SIGKILL')))
       }
+
       return () => process.off(signal, handler)
     },
     onStdoutClosed(handler) {
       const onError = (error: NodeJS.ErrnoException) => {
         if (error.code === 'EPIPE') handler()
       }
+
       process.stdout.on('error', onError)
       return () => process.stdout.off('error', onError)
     },
@@ -147,6 +149,7 @@ export function isOutputMerged({stderr, stdout}: Runtime): boolean {
 /** True if output to this stream has colours: `NO_COLOR` disables them, `FORCE_COLOR` enables them; otherwise only on a terminal. */
 export function wantsColor(stream: OutputStream, env: Runtime['env']): boolean {
   if (env['NO_COLOR']) return false
+
   const forced = env['FORCE_COLOR']
   if (forced !== undefined && forced !== '') return forced !== '0' && forced !== 'false'
   return stream.isTTY && env['TERM'] !== 'dumb'

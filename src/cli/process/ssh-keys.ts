@@ -54,6 +54,7 @@ export function readSshKeys(
 
 function keysFromFile(file: string, runtime: Runtime): ResultAsync<string[], Failure> {
   if (file === '-') return readStdin(runtime).andThen((text) => parsePublicKeys(text, 'stdin'))
+
   const path = expandHome(file, runtime.env.HOME ?? os.homedir())
   return readTextFile(path).andThen((text) => parsePublicKeys(text, `the file "${file}"`))
 }
@@ -104,6 +105,7 @@ export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): Result
     // These keys grant access, so they are never fetched over an unauthenticated connection.
     if (!reply.url.startsWith('https:')) throw new Error('redirects to a URL without https')
     if (!reply.ok) throw new Error(`server returned ${reply.status}`)
+
     const text = await reply.text()
     if (text.length > MAX_REPLY_SIZE) throw new Error('response too large')
     return text
@@ -126,6 +128,7 @@ function urlOf(source: string): string | undefined {
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error.name === 'TimeoutError') return `timed out after ${FETCH_TIMEOUT_MS / 1000} s`
+
   const {cause} = error
   return cause instanceof Error ? cause.message : error.message
 }

@@ -20,6 +20,7 @@ export function unpackerFor(
 ): Result<Unpacker, Failure> {
   if (compression === undefined) return ok((chunks) => chunks)
   if (compression === 'gz') return ok(withErrorText(gunzip, cannotUnpack('homelab')))
+
   const program = PROGRAMS[compression]
   // An installed xz is twice as fast as the library, and also reads SHA-256 checks and all filters.
   const isInstalled = spawnSync(program, ['--version'], {stdio: 'ignore'}).error === undefined
@@ -32,6 +33,7 @@ export function unpackerFor(
       ),
     )
   }
+
   return fail('not-supported', `unpacking a .${compression} image needs ${program}, which is not installed`, {
     hint: prose`Use an unpacked image, or install ${program}. ${installText(program, platform)}`,
   })
@@ -42,6 +44,7 @@ function installText(program: string, platform: NodeJS.Platform): Prose {
   if (platform === 'win32') {
     return prose`With Scoop (https://scoop.sh): ${runOn('this-computer')`scoop install ${program}`}`
   }
+
   return prose`On Debian or Ubuntu: ${runOn('this-computer')`sudo apt install ${program === 'xz' ? 'xz-utils' : program}`}`
 }
 

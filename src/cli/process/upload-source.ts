@@ -79,6 +79,7 @@ async function fromStdin(runtime: Runtime, options: SourceOptions): Promise<Resu
 /** Returns the size of stdin if it is a regular file, as with `< debian.iso`. */
 function plainFileSize(fd: number | undefined): number | undefined {
   if (fd === undefined) return undefined
+
   const stats = fstatSync(fd)
   return stats.isFile() ? stats.size : undefined
 }
@@ -90,6 +91,7 @@ export async function fromStream(
   {onSpool, signal, sizeBytes}: SourceOptions,
 ): Promise<Result<UploadSource, Failure>> {
   if (sizeBytes !== undefined) return ok({sizeBytes, repeatable: false, pieces: () => asBytes(stream), close})
+
   const folder = await mkdtemp(path.join(os.tmpdir(), 'homelab-upload-'))
   const handle = await open(path.join(folder, 'stdin'), 'wx+', 0o600)
   try {
@@ -104,6 +106,7 @@ export async function fromStream(
       }
 
       for (let at = 0; at < bytes.length;) at += (await handle.write(bytes, at)).bytesWritten
+
       written += bytes.length
     }
 
@@ -141,12 +144,14 @@ async function* piecesOf(handle: FileHandle): AsyncGenerator<Uint8Array> {
     reading.catch(() => {})
     return reading
   }
+
   let turn: 0 | 1 = 0
   let at = 0
   let next = read(turn, at)
   for (;;) {
     const {bytesRead} = await next
     if (bytesRead === 0) return
+
     const piece = buffers[turn].subarray(0, bytesRead)
     at += bytesRead
     turn = turn === 0 ? 1 : 0

@@ -51,6 +51,7 @@ export function guestRequestOf(
           hint: `Add count: ${options.count} to the file`,
         })
       }
+
       return build(options, {context, waitFor: [], ...defined({machineClass, password})})
     })
   }

@@ -27,6 +27,7 @@ export class DocumentParser {
     const located = {...read, value: withGuestKind(read.value)}
     const format = formatOf(located.value)
     if (format.isErr()) return err([located.locate(format.error)])
+
     const schema = schemaOf(format.value)
     const document = located.value as Document
     const vocabulary: Vocabulary = {
@@ -51,6 +52,7 @@ export class DocumentParser {
 /** Files for `vm create -f` and `lxc create -f` need no `kind`. It is added if the keys fit only one of the two. */
 function withGuestKind(value: unknown): unknown {
   if (!isDocument(value) || 'kind' in value) return value
+
   const fits = (format: Format | undefined) => {
     const known = format === undefined ? [] : keysAt(schemaOf(format), [])
     return Object.keys(value).every((key) => known.includes(key))
@@ -62,10 +64,12 @@ function withGuestKind(value: unknown): unknown {
 
 function formatOf(value: unknown): Result<Format, Violation> {
   if (!isDocument(value)) return err({path: [], message: 'is not a resource', remedy: 'write a map with kind and name'})
+
   const {kind} = value
   if (typeof kind !== 'string') {
     return err({path: ['kind'], message: 'is missing', remedy: 'add it, e.g. kind: vm or kind: lxc'})
   }
+
   const format = kindNamed(kind)
   if (format !== undefined) return ok(format)
   return err({path: ['kind'], message: `"${kind}" is not a known kind`, remedy: kindRemedy(kind)})
@@ -87,9 +91,11 @@ const FOREIGN_KEYS = dictionary<string>({cpus: 'cores', ram: 'memory', proto: 'p
 
 function unknownKey(key: string, known: readonly string[], secrets: object = {}): Omit<Violation, 'path'> {
   if (Object.hasOwn(secrets, key)) return {message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
+
   const message = 'is not a known key'
   const meant = known.find((name) => name === FOREIGN_KEYS[key]) ?? closest(key, known)
   if (meant !== undefined) return {message, remedy: `did you mean ${meant}?`}
+
   const others = known.includes('options') ? '; other API settings go under options' : ''
   return {message, remedy: `use one of ${known.join(', ')}${others}`}
 }

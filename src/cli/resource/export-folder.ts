@@ -50,6 +50,7 @@ export class ExportFolder {
     if (!fs.statSync(folder).isDirectory()) {
       return fail('usage', `--to: ${folder} is not a folder`, {hint: 'To write one file, redirect the output instead'})
     }
+
     const parser = new DocumentParser()
     return resourceFiles('.', folder).asyncMap(async (names) => {
       const files: ExistingFile[] = []
@@ -101,6 +102,7 @@ export class ExportFolder {
       const [existing, current] = [existingFor(resource), currentFor(resource)]
       const earlier = existing && exportedIn(existing)
       if (existing !== undefined && earlier === undefined) return {file: existing.path, action: 'kept', kind, id}
+
       const text = fileText(resource, earlier && unreportedKeys(earlier, resource))
       if (current === undefined) return {file: paths.get(resource) ?? '', action: 'created', kind, id, text}
       return text === current.text
@@ -120,6 +122,7 @@ export class ExportFolder {
   checkLinks(planned: readonly PlannedFile[]): Result<void, Failure> {
     for (const {action, file} of planned) {
       if (action === 'kept' || action === 'unchanged') continue
+
       let current = this.folder
       for (const name of file.split('/')) {
         current = path.join(current, name)
@@ -127,6 +130,7 @@ export class ExportFolder {
         if (stats?.isSymbolicLink() === true) {
           return fail('refused', `--to: ${current} is a symbolic link`, {hint: 'Remove the link, and export again'})
         }
+
         if (stats?.isDirectory() !== true) break
       }
     }
@@ -141,6 +145,7 @@ export class ExportFolder {
       try {
         if (action === 'removed') fs.rmSync(target, {force: true})
         if (text === undefined) continue
+
         fs.mkdirSync(path.dirname(target), {recursive: true, mode: 0o700})
         replaceFile(target, text, unique)
       } catch (error) {

@@ -32,6 +32,7 @@ function isConfigFile(file: string): boolean {
 export async function loadResources(paths: readonly string[], runtime: Runtime): Promise<Result<Desired[], Failure>> {
   const files = Result.combine(paths.map((given) => (given === '-' ? ok([given]) : resourceFiles(given, runtime.cwd))))
   if (files.isErr()) return err(files.error)
+
   const parser = new DocumentParser()
   const desired: Desired[] = []
   const problems: ConfigProblem[] = []
@@ -65,8 +66,10 @@ export function resourceFiles(given: string, cwd: string): Result<string[], Fail
     if (!stats.isDirectory()) {
       return stats.isFile() && /\.(json|ya?ml)$/.test(name) && !isConfigFile(path.resolve(cwd, name)) ? [name] : []
     }
+
     // Symbolic links can form a loop.
     if (visited.has(real)) return []
+
     visited.add(real)
     const entries = fs.readdirSync(real).filter((entry) => !OTHER_FILES.test(entry))
     return entries.sort(byName).flatMap((entry) => walk(path.join(name, entry)))
@@ -86,6 +89,7 @@ export function resourceFiles(given: string, cwd: string): Result<string[], Fail
 /** The name of a set of files without `--set`. It depends on their location, so unrelated files never share it. */
 export function defaultSetName(paths: readonly string[], cwd: string): string | undefined {
   if (paths.includes('-')) return undefined
+
   const absolute = paths.map((given) => path.resolve(cwd, given)).sort(byName)
   const name = path.parse(absolute[0] ?? '').name.replaceAll(/[^\w.-]/g, '_')
   return `${name.slice(0, 30)}-${createHash('sha256').update(absolute.join('\n')).digest('hex').slice(0, 8)}`
@@ -97,6 +101,7 @@ function duplicates(all: readonly Desired[]): ConfigProblem[] {
     const first = seen.get(keyOf(desired))?.locate?.([])
     if (first === undefined) seen.set(keyOf(desired), desired)
     if (first === undefined || isNested(desired)) return []
+
     const message = `${titleOf(desired)} is already described in ${first.file}:${first.line}`
     return [{file: '', ...desired.locate?.([]), message, remedy: 'remove one of them'}]
   })

@@ -33,6 +33,7 @@ export function changesText(reports: readonly ResourceReport[]): Prose {
     unknown: count('unknown'),
   }
   if (countsText(counts) === '') return 'No differences.'
+
   const lines = reports.flatMap((report) => reportLines(report, false))
   return joinProse([...lines, '', `${countsText({...counts, unchanged: count('none')})}.`], '\n')
 }
@@ -73,6 +74,7 @@ async function paintPlan(text: string): Promise<string> {
     const color = COLORS.get(/^ *([+~?!-]) /.exec(line)?.[1] ?? '')
     return color === undefined ? line : chalk[color](line)
   }
+
   return text.split('\n').map(paint).join('\n')
 }
 
@@ -104,6 +106,7 @@ function reportLines(report: ResourceReport, restarts: boolean): Prose[] {
   } = report
   const {title, unmanaged = [], warnings = []} = report
   if (action === 'unmanaged') return [`  ${title}: not in the files`]
+
   const waitsFor = pending?.until === 'reload' ? 'waits for the network to be applied' : 'waits for a restart'
   const lines = [
     ...(action === 'create' ? bySlot(differences) : differences).flatMap(differenceLines),

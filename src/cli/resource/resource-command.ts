@@ -35,6 +35,7 @@ export abstract class ResourceCommand extends UndoableCommand {
         hint: 'Add --set NAME',
       })
     }
+
     const choices = {
       prune: flags.prune,
       allowNoBackup: flags['allow-no-backup'],
@@ -91,9 +92,11 @@ export abstract class ResourceCommand extends UndoableCommand {
     if (flags['dry-run'] === true) {
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
     }
+
     const isIrreversible = plan.preview.resources.some(({irreversible = []}) => irreversible.length > 0)
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)
+
     const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
     const applied = (await runChange(this, explained, flags, {
       planned: () => text,

@@ -51,6 +51,7 @@ function sourceOf({from, reference}: SecretReference, folder: string, home: stri
   if (typeof reference !== 'string') return ok({kind: 'command', argv: reference})
   if (from === 'env') return ok({kind: 'env', variable: reference})
   if (from === 'file') return ok({kind: 'file', path: path.resolve(folder, expandHome(reference, home))})
+
   const argv = splitCommand(reference)
   return argv === undefined
     ? fail('usage', 'has an unclosed quote', {hint: 'Close it, or write a list of words'})

@@ -36,6 +36,7 @@ export function stagedRecords(environment: AppEnvironment, endpoints: readonly s
       const file = fileOf(area)
       try {
         if (record === undefined) return fs.rmSync(file, {force: true})
+
         fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
         return replaceFile(file, JSON.stringify(record), environment.unique())
       } catch {

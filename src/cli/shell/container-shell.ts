@@ -37,6 +37,7 @@ export function runInContainer(
   {command, setsEnvironment = false, ...options}: ContainerRun,
 ): ResultAsync<ProcessEnd, Failure> {
   if (container.status !== 'running' && container.status !== 'unknown') return errAsync(containerNotRunning(container))
+
   const lineFor = setsEnvironment ? containerLineWithEnvironment : containerLine
   const line = lineFor(container.vmid, command, target.user)
   return ssh

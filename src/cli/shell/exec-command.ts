@@ -95,6 +95,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const command = flags.shell ? ['/bin/sh', '-c', words.join(' ')] : words
     const [guest] = guests
     if (this.#hasSeveralGuests || guest === undefined) return this.runInAll(guests, command, flags)
+
     const end = await this.unwrap(this.execute(guest, command, flags))
     this.endWith(shellExitCode(end))
     if (this.printsBytes) await this.pass(end)
@@ -120,6 +121,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   private async readSharedInput(flags: Flags): Promise<Uint8Array | undefined> {
     const {stdin} = this.runtime
     if (!(flags.stdin ?? !stdin.isTTY)) return undefined
+
     // CI runners often leave stdin open, and never write to it.
     let isIdle = false
     const timer = setTimeout(() => {
@@ -139,16 +141,19 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
         hint: 'Run the command once for each guest',
       })
     }
+
     return input
   }
 
   private async runLabelled(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<object, Failure>> {
     const result = await this.execute(guest, command, {...flags, stdin: false})
     if (result.isErr()) return err(result.error)
+
     const end = result.value
     if (this.format === 'table') {
       await this.pass({...end, stdout: labelled(guest, end.stdout), stderr: labelled(guest, end.stderr)})
     }
+
     const document = execDocument(guest, end)
     if (end.exitCode === 0) return ok(document)
     return fail('task-failed', `the command exited with ${end.exitCode ?? shellExitCode(end)}`, {
@@ -164,6 +169,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   /** Reads stdin if it is passed on, and one byte more than allowed to detect larger input. Tells the user if the command waits for input. */
   protected async stdinBytes(flags: ExecFlags, maxBytes: number): Promise<Uint8Array | undefined> {
     if (!(flags.stdin ?? !this.runtime.stdin.isTTY)) return undefined
+
     const waiting = setTimeout(
       () => this.note('waiting for the end of stdin; to ignore it, use --no-stdin'),
       EXPLAIN_AFTER_MS,
@@ -212,6 +218,7 @@ export function execDocument(guest: Guest, end: ExecEnd): object {
 /** Adds output as text, or in base64 with another key if it is not valid UTF-8. */
 function textOrBytes(name: string, bytes: Uint8Array | undefined): Record<string, string> {
   if (bytes === undefined) return {}
+
   const text = utf8Text(bytes)
   return text === undefined ? {[`${name}Base64`]: Buffer.from(bytes).toString('base64')} : {[name]: text}
 }

@@ -60,13 +60,16 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     if (flags.parents === true && isWindows) {
       this.fail('usage', '--parents does not support Windows paths', {hint: 'Create the folder in the guest first'})
     }
+
     const guests = await this.use(GuestService)
     const guest = await this.unwrap(guests.find(this.guestType, String(args.name)))
     if (flags.parents === true) await this.runOnPath(guest, ['mkdir', '-p'], posix.dirname(path), flags as FileFlags)
+
     const copied = await this.push(guest, path, source, flags as FileFlags)
     if (source.isExecutable === true && !isWindows) {
       await this.runOnPath(guest, ['chmod', '+x'], path, flags as FileFlags)
     }
+
     return this.present(
       {...guestOnNode(guest), local, remote: path, ...copied},
       {text: `${copied.bytes} bytes copied to ${path} in ${guest.name ?? guest.vmid}`},
@@ -77,6 +80,7 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     this.unwrap(absolutePath(remote))
     if (!/[/\\]$/.test(remote)) return remote
     if (sourceName !== undefined) return `${remote}${sourceName}`
+
     this.fail('usage', `"${remote}" is a folder, and stdin has no name`, {hint: 'Use the path of a file'})
   }
 }

@@ -43,6 +43,7 @@ export function probeThrough(caller: Caller, jump: JumpHost): PortProbe {
   let failed: Failure | undefined
   return async (host, port, {signal, timeoutMs}) => {
     if (failed !== undefined) return err(failed)
+
     const ssh = new Ssh(caller.runtime, await caller.pve())
     const address = `${host.includes(':') ? `[${host}]` : host}:${port}`
     const probed = await withTimeLimit(timeoutMs + LOGIN_MS, (limit) => forward(ssh, jump, address, limit), signal)
@@ -75,10 +76,12 @@ async function forward(ssh: Ssh, jump: JumpHost, address: string, signal: AbortS
   const silence = {ok: false, seen: `${address} cannot be reached from ${jump.host}`, isUnreachable: true}
   if (signal.aborted && !hasAnswered) return ok(silence)
   if (hasAnswered || end.value.exitCode === 0) return ok({ok: true, seen: `${address} accepts connections`})
+
   const said = trimmedLines(Buffer.from(end.value.stderr).toString()).slice(-3).join('; ')
   if (said.includes('connect failed: Connection refused')) {
     return ok({ok: false, seen: `${address} refuses connections`})
   }
+
   if (said.includes('connect failed')) return ok(silence)
   return fail('unreachable', `cannot connect through ${sshLabel(jump)} without a prompt: ${said}`, {
     hint: nodeSshHint('NODE', jump),

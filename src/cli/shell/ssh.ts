@@ -34,6 +34,7 @@ export class Ssh {
     if (this.pve.simulatesHosts) return this.simulate(target, run)
     // Ctrl-C may have come while the route was chosen.
     if (run.signal?.aborted === true) return failAsync('interrupted', 'interrupted')
+
     const args = [...sshArguments(target, run), ...(run.line === undefined ? [] : [run.line])]
     return this.start(args, run)
   }
@@ -47,6 +48,7 @@ export class Ssh {
   /** Where `run` would connect, given the user's SSH configuration; undefined with the user's own proxy, or if ssh fails. */
   async endpointOf(target: SshTarget, options: SshOptions): Promise<SshEndpoint | undefined> {
     if (this.pve.simulatesHosts) return {host: target.host, port: 22}
+
     // A jump host replaces the user's proxy, and connects to the endpoint itself.
     const config = {...options.config, ...(target.jump && {ProxyCommand: 'none'})}
     return directEndpoint(await this.effectiveSettings(target, {...options, config}))

@@ -22,6 +22,7 @@ export const speedFlag = Flags.custom<number | 'instant' | 'stepped'>({
     const factor = Number(text)
     if (text === 'instant' || text === 'stepped') return text
     if (text.trim() !== '' && factor > 0 && factor <= 100_000) return factor
+
     throw new CommandError(
       failure('usage', `--speed: invalid value "${text}"`, {hint: 'use a factor, e.g. 10, or instant or stepped'}),
     )
@@ -81,6 +82,7 @@ export abstract class SimulatorCommand<R extends object> extends ConfigurationCo
     const {contexts} = await this.unwrap(this.configuration())
     const existing = Object.hasOwn(contexts, name) ? contexts[name] : undefined
     if (existing === undefined || existing.endpoints.every((endpoint) => isLoopback(endpoint))) return
+
     this.fail(
       failure('already-exists', `context ${name} already exists for another cluster`, {
         hint: 'use another --name, or --no-context',

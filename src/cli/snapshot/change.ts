@@ -23,6 +23,7 @@ export async function changeSnapshots<Preview extends object, Change extends Gue
   action: GuestAction<Preview, Change>,
 ): Promise<SnapshotOutput<Preview, Change>> {
   if (action.targets.length === 0) command.note('no guests found')
+
   const output: ChangeOutput<unknown, GuestChange> = await changeGuests(command, flags, {
     ...action,
     row: aboutSnapshot,

@@ -10,6 +10,7 @@ type DeletionPlans = readonly GuestPlan<SnapshotDeletion, DeletedSnapshots>[]
 /** Lists the snapshots to delete, and ends the command unless the user agrees. */
 export async function confirmDeletion(command: BaseCommand, plans: DeletionPlans, flags: ChangeFlags): Promise<void> {
   for (const {text} of plans) command.note(prose`  ${mapText(text, (part) => part.replaceAll('\n', '\n  '))}`)
+
   const affected = plans.filter(({plan}) => plan.isOk() && plan.value.changes)
   const names = affected.flatMap(({plan}) => (plan.isOk() ? plan.value.preview.delete : []))
   const [first] = affected
@@ -21,6 +22,7 @@ export async function confirmDeletion(command: BaseCommand, plans: DeletionPlans
 /** Lists the snapshots to delete if `--yes` skips the question that would list them. */
 export function announceIfConfirmed(command: BaseCommand, plans: DeletionPlans, flags: ChangeFlags): void {
   if (flags.yes !== true || flags['dry-run'] === true || flags['print-native'] === true) return
+
   for (const {plan, target} of plans) {
     const names = plan.isOk() ? plan.value.preview.delete : []
     for (const name of names) command.note(`deleting snapshot ${name} of ${guestLabel(target)}`)
@@ -37,6 +39,7 @@ export function deletionText(preview: SnapshotDeletion, guest: Guest): string {
 /** Describes a finished deletion. With `--no-wait`, returns the task ID. */
 export function deletedText(changed: DeletedSnapshots): string {
   if (changed.upid !== undefined) return changed.upid
+
   const {deleted, task} = changed
   const warned = task?.outcome === 'warnings' ? ` with warnings (${task.exitStatus})` : ''
   return `${guestLabel(changed)}: ${deleted.length === 0 ? 'nothing to delete' : `deleted ${deleted.join(', ')}${warned}`}`

@@ -52,6 +52,7 @@ export function snapshotRows({guest, set}: GuestSnapshots): SnapshotRow[] {
 export function snapshotTree({guest, set}: GuestSnapshots, ascii: boolean, maxWidth = Infinity): string {
   const heading = `${guestLabel(guest)} on ${guest.node}`
   if (set.snapshots.length === 0) return `${heading}: no snapshots`
+
   const lines = buildTree(set).map((line) => ({...line, branch: ascii ? inAscii(line.branch) : line.branch}))
   const width = Math.max(...lines.map((line) => [...title(line)].length))
   return [
@@ -66,6 +67,7 @@ function title({branch, snapshot}: TreeLine): string {
 
 function about({snapshot}: TreeLine, running: boolean): string {
   if (snapshot === undefined) return running ? 'running' : 'stopped'
+
   const {automatic, createdAt, description, ram, snapState} = snapshot
   return [
     ...(createdAt === undefined ? [] : [asTime(createdAt)]),

@@ -50,6 +50,7 @@ export abstract class StorageAddCommand extends BaseCommand {
 
 function plannedText({action, nodes, parameters, storage, type}: AdditionPreview): string {
   if (action === 'none') return `storage "${storage}" already exists with these settings`
+
   const options = Object.entries(parameters).map(([option, value]) => `  ${option}: ${String(value)}`)
   return [`would add storage "${storage}" of type ${type} for ${nodes.join(', ')}`, ...options].join('\n')
 }

@@ -31,8 +31,10 @@ export async function offerContent(
   const pve = await command.pve()
   const release = await command.unwrap(pve.service(ReleaseGate).release())
   if (compareReleases(release, since) < 0) return
+
   const {storages} = await command.unwrap(pve.repository(Inventory).resources('storage'))
   if (storages.some((storage) => holdsFiles(storage, content))) return
+
   const directory = storageToExtend(storages.filter(({storage}) => named === undefined || storage === named))
   if (directory === undefined) return
 

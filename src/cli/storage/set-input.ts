@@ -64,6 +64,7 @@ export function settingsFrom(
   if (field !== undefined) {
     return fail('usage', `cannot set ${field} here`, {hint: ELSEWHERE[field] ?? '', details: {field}})
   }
+
   const {bwlimit, shared} = flags
   const content = wordsOf(flags.content)
   const nodes = wordsOf(flags.nodes)
@@ -77,6 +78,7 @@ export function settingsFrom(
   if (Object.keys({...values, ...add}).length === 0 && remove.length === 0 && !secrets) {
     return fail('usage', 'nothing to change', {hint: 'Add --content, --nodes, key=value or --unset KEY'})
   }
+
   return ok({add, values, remove: [...new Set(remove)]})
 }
 

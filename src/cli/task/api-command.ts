@@ -121,9 +121,11 @@ function readPath(text: string): Result<string, Failure> {
       hint: 'The server comes from the context. Use a path, e.g. /nodes',
     })
   }
+
   if (text.includes('?')) {
     return fail('usage', 'invalid path: it contains a "?"', {hint: 'Use -d key=value for each parameter'})
   }
+
   const below = text.replace(/^\/?api2\/json(?=\/|$)/, '')
   return ok(below.startsWith('/') ? below : `/${below}`)
 }

@@ -10,6 +10,7 @@ export async function apiHelp(method: string, path: string): Promise<string | un
   const others = methods.filter((entry) => entry !== wanted).map((entry) => entry.method)
   if (methods.length === 0) return
   if (wanted === undefined) return `${path} has no ${method.toUpperCase()}, only ${others.join(', ')}`
+
   const width = Math.max(...wanted.parameters.map(({name}) => name.length))
   return [
     `${wanted.method} ${path}`,

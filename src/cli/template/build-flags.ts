@@ -66,6 +66,7 @@ const nodesFlag = Flags.custom<'all' | readonly string[]>({
   helpValue: 'all|NODE,…',
   parse: parsedBy((value: string): Result<'all' | readonly string[], Failure> => {
     if (value === 'all') return ok('all')
+
     const names = value.split(',').map((name) => name.trim())
     return names.every((name) => name !== '')
       ? ok(names)
@@ -151,6 +152,7 @@ export function readTemplateBuild(
     if (flags['user-data'] === '-' && files.includes('-')) {
       return fail('usage', 'stdin can only be used once', {hint: 'Use a file: --user-data FILE'})
     }
+
     const sshKeys = yield* readSshKeys({files, agent: false, urls: []}, runtime, signal)
     const file = yield* readUserData(flags, runtime)
     const userData = file && (yield* withLoginUser(file, flags.user))
@@ -158,6 +160,7 @@ export function readTemplateBuild(
     if (userData !== undefined && boot === undefined) {
       return fail('usage', '--user-data needs the boot that --no-agent skips', {hint: 'Omit one of the two flags'})
     }
+
     if (userData?.format === 'other') {
       return fail('usage', '--user-data: a template takes only a cloud-config file or a script', {
         hint: 'Start the file with #cloud-config or #!, or pass it to "vm create"',

@@ -50,6 +50,7 @@ export async function buildMissingTemplate(
   const name = String(notFound.details?.template)
   const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
   if (batch === undefined || built.has(name)) return command.fail(notFound)
+
   const catalog = await command.unwrap(knownImages(environment))
   const image = catalog.find((known) => known.name === name)
   if (image === undefined) {
@@ -71,6 +72,7 @@ export async function buildMissingTemplate(
     pve.service(VmidPicker).reserve(batches.flatMap(requestedVmids))
     return planMissingTemplate(pve, missing, command.signal)
   }
+
   if (flags['dry-run'] === true || flags['print-native'] === true) {
     command.note(`template "${name}" not found, so it would be built first:`)
     const build = await command.unwrap(plan())
@@ -85,11 +87,14 @@ export async function buildMissingTemplate(
     command.progress.stop()
     return exists
   }
+
   if (await isBuiltElsewhere()) return undefined
+
   const made = await safeTry(async function* () {
     const build = yield* await plan()
     command.note(`template "${name}" not found, building it from its cloud image`)
     for (const warning of build.warnings) await command.warning(warning)
+
     command.progress.showElapsed()
     command.progress.start(`build ${name}`)
     return build
@@ -101,6 +106,7 @@ export async function buildMissingTemplate(
   const hasLost = mayHaveLost && (await isBuiltElsewhere())
   const leftImages = await pve.service(TemplateMaker).deleteImages(command.waitOptions(flags))
   for (const warning of leftImages) await command.warning(warning)
+
   command.progress.stop()
   if (!hasLost) command.note(builtText(command.unwrap(made)))
   return undefined

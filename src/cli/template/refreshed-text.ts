@@ -9,6 +9,7 @@ const REASONS: Readonly<Record<RefreshReason, string>> = {
 export function refreshedText({builtAt, changed, name, node, previous, vmid}: RefreshedTemplate): string {
   const label = `${name} (VM ${vmid}) on ${node}`
   if (!changed) return `${label} is up to date, built ${asTime(builtAt)}`
+
   const old = previous?.deleted === true ? 'deleted' : `kept as ${previous?.name}`
   return `${label} rebuilt; VM ${previous?.vmid} of ${asTime(previous?.builtAt)} is ${old}`
 }

@@ -64,9 +64,12 @@ export class Interruption {
   watch(runtime: Runtime): void {
     const onSignal = (kind: 'interrupted' | 'terminated', code: number) => (): void => {
       if (this.#stopped !== 'interrupted' && this.#stopped !== 'terminated') return this.stop(kind)
+
       for (const {left} of this.#critical) runtime.stderr.write(`\n${wrapProse(left, terminalWidth(runtime.stderr))}\n`)
+
       runtime.exit(code)
     }
+
     this.#subscriptions.push(
       runtime.onSignal('SIGINT', onSignal('interrupted', 130)),
       runtime.onSignal('SIGTERM', onSignal('terminated', 143)),
@@ -85,9 +88,11 @@ export class Interruption {
 
   stop(kind: 'interrupted' | 'stdout-closed' | 'terminated'): void {
     if (this.#stopped) return
+
     this.#stopped = kind
     const reason = failure(kind === 'terminated' ? 'terminated' : 'interrupted', kind)
     if (this.#critical.size === 0) this.#requests.abort(reason)
+
     this.#controller.abort(reason)
   }
 
@@ -97,6 +102,7 @@ export class Interruption {
     const graceOver = new Promise<'grace-over'>((resolve) => {
       const start = (): void => {
         if (this.#critical.size > 0) return
+
         timer = setTimeout(() => void this.lastWork().then(() => resolve('grace-over')), GRACE_MS)
       }
 

@@ -41,6 +41,7 @@ const REPEAT_STEP_MS = 60_000
 /** Creates a progress display: animated on a terminal, as lines elsewhere, and none with `--quiet`. */
 export function createProgress(runtime: Runtime, options: ProgressOptions): Progress {
   if (options.quiet) return new SilentProgress()
+
   // Some pseudo-terminals have no size; ora would count their lines forever.
   const animate = runtime.stderr.isTTY && (runtime.stderr.columns ?? 0) > 0 && runtime.env.TERM !== 'dumb'
   return animate && !options.hasOwnLog ? new TerminalProgress(runtime) : new ScriptProgress(runtime, options)
@@ -90,6 +91,7 @@ class ScriptProgress implements Progress {
 
   update(text: string): void {
     if (this.#seen.has(text) || this.options.hasOwnLog) return
+
     this.#seen.add(text)
     this.#hold(text)
     // A long step may be the last one, so its line cannot wait for the next update.
@@ -120,11 +122,13 @@ class ScriptProgress implements Progress {
   #tick(): void {
     const {atMs, text} = this.#lastStep
     if (this.#startedMs !== undefined && this.runtime.now() - atMs >= REPEAT_STEP_MS) this.#hold(text)
+
     this.#printIfDue()
   }
 
   #printIfDue(): void {
     if (!this.options.verbose && this.runtime.now() < this.#dueMs) return
+
     for (const text of this.#held.splice(0)) writeNote(this.runtime, printable(text))
   }
 }
@@ -194,6 +198,7 @@ class TerminalProgress implements Progress {
 
   #load(): void {
     if (this.#loading) return
+
     this.#loading = true
     void import('ora').then(({default: ora}) => {
       const color = wantsColor(this.runtime.stderr, this.runtime.env)

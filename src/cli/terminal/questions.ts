@@ -72,6 +72,7 @@ export async function askQuestions(
     if (answer === BACK) {
       const last = asked.pop()
       if (last === undefined) return undefined
+
       at = last.at
       answers = last.before
       continue
@@ -153,10 +154,12 @@ async function ask(
       : [await select({...shown, ...defined({default: preselected})}, context)]
     settled(values.map((value) => items.find((item) => item.value === value)?.short ?? value).join(', '))
     if (several) return values
+
     const [chosen = ''] = values
     return chosen === usual || chosen === '' ? [] : [chosen]
   } catch (error) {
     if (back.signal.aborted) return BACK
+
     throw error
   } finally {
     process.stdin.off('keypress', onKey)

@@ -46,6 +46,7 @@ export function waitOptionsFrom(
     onTask(upid) {
       if (upid !== undefined) interruption.started(upid)
       else if (running !== undefined) interruption.ended(running)
+
       running = upid
     },
   }
@@ -88,6 +89,7 @@ export class ConnectionNotes {
   #missing(what: string | symbol, text: string, recovery: string): void {
     this.#unanswered.add(what)
     if (this.#recovery !== undefined) return
+
     this.#recovery = recovery
     this.say(text)
   }
@@ -95,6 +97,7 @@ export class ConnectionNotes {
   #answered(what: string | symbol): void {
     this.#unanswered.delete(what)
     if (this.#recovery === undefined || this.#unanswered.size > 0) return
+
     this.say(this.#recovery)
     this.#recovery = undefined
   }

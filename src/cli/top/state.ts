@@ -84,11 +84,13 @@ export function withSample({problem: _, ...state}: TopState, sample: Sample): To
 
   // The list is also empty if it could not be read. Its old tasks must not count as new afterwards.
   if (sample.tasks.length === 0) return {...state, sample, marks}
+
   const finishedAt = new Map(state.finishedAt)
   const seenAt = state.finishedAt === undefined ? Number.NEGATIVE_INFINITY : sample.atMs
   for (const task of sample.tasks) {
     if (task.state !== 'running' && !finishedAt.has(task.upid)) finishedAt.set(task.upid, seenAt)
   }
+
   return {...state, sample, marks, finishedAt}
 }
 
@@ -179,10 +181,13 @@ export function press(state: TopState, key: string): ForegroundCommand | TopStat
 
   const guest = guestsIn(state)[at]
   if (guest === undefined) return state
+
   const vmid = String(guest.vmid)
   if (key === 'l') return {id: 'proxmox:task:list', argv: ['--guest', vmid]}
+
   const [verb, ...flags] = VERBS[key === '\r' ? 'h' : key] ?? []
   if (verb === undefined && key !== 'p') return state
+
   const errand =
     verb === undefined
       ? {id: 'proxmox:snapshot:create', argv: [vmid]}

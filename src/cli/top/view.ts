@@ -151,6 +151,7 @@ export function topLines(state: TopState, {columns, isPiped, rows}: Screen, pain
 /** The heading, and the lines around the selected one. */
 function windowOf([heading, ...lines]: readonly string[], height: number, selected: number | undefined): string[] {
   if (heading === undefined || height < 1) return []
+
   const visible = height - 1
   const start = Math.max(0, Math.min((selected ?? 0) - Math.floor(visible / 2), lines.length - visible))
   return [
@@ -162,6 +163,7 @@ function windowOf([heading, ...lines]: readonly string[], height: number, select
 function announcement(state: TopState): string {
   const [task, ...others] = justFinished(state)
   if (task === undefined) return ''
+
   const name = task.id === undefined ? task.type : `${task.type} ${task.id}`
   const verb = task.state === 'failed' ? 'failed' : 'finished'
   const more = others.length === 0 ? '' : ` (${others.length} more ended)`

@@ -62,12 +62,14 @@ export async function watch(
     while (!ended.aborted) {
       await sleep(EVERY_MS, ended)
       if (ended.aborted) break
+
       const sample = await read()
       state = typeof sample === 'string' ? {...state, problem: sample} : withSample(state, sample)
       draw()
     }
   } finally {
     for (const end of unsubscribe) end()
+
     restore()
     void streams.write(Buffer.from(LEAVE_SCREEN))
   }

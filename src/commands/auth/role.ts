@@ -63,6 +63,7 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
         hint: prose`To list storages: ${homelab`proxmox storage list`}`,
       })
     }
+
     const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
     const grantee = await this.grantee(flags)
     const isOwnLogin = (flags.user ?? flags.token ?? flags.group) === undefined
@@ -71,9 +72,11 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     if (grantee.kind === 'token') {
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
     }
+
     if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify'))) {
       await this.warning("this role has Sys.Modify on /, which can also change the datacenter's settings")
     }
+
     if (lines.some(({command}) => /^proxmox backup (?:restore|test)$/.test(command))) {
       this.note(
         'restoring a mapped device also needs Mapping.Use. Since Proxmox VE 9, a privileged container needs Sys.Modify on /, or SSH as root',

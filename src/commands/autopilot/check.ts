@@ -40,8 +40,10 @@ export default class AutopilotCheck extends AutopilotCommand {
     const fullDisks = withCluster && isReachable ? await reviewGuestDisks(autopilot, this.signal, {isAsked: true}) : []
     this.progress.stop()
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
+
     for (const {advice, message} of fullDisks) await this.warning(prose`${message}. ${advice}`)
     if (argv.length === 0) await this.warnAboutUnlistedGuests(autopilot)
+
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
     const results = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)

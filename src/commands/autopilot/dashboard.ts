@@ -25,6 +25,7 @@ export default class AutopilotDashboard extends AutopilotCommand {
     if (others.length > 0) this.note(`the dashboard also listens on ${others.join(', ')}`)
     if (login.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${login.fingerprint}`)
     if (isLoopbackUrl(login.url) && others.length === 0) this.note(phoneAccessText(this.environment))
+
     this.note(`open this link within ${LOGIN_LINK_MINUTES} minutes; it works once:`)
     return this.present(login, {text: login.loginUrl})
   }

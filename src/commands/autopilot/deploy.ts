@@ -71,6 +71,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
         `this config file is also deployed to ${record.name}; remove that deployment, or every job will run twice`,
       )
     }
+
     return this.deploy(name, this.unwrap(found), flags)
   }
 
@@ -82,6 +83,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))
     const {timezone, warning} = await this.unwrap(planTimeZone(pve, existing, settings))
     if (warning !== undefined) await this.warning(warning)
+
     const request = {...guest, name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
@@ -90,11 +92,13 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const revoked = await this.unwrap(pve.service(DeployedAccess).revocations(name, aclOf(grants)))
     const access = {grants, revoked, sideEffects: sideEffects(grants, needs.facts.release)}
     for (const service of needs.notFound) await this.warning(`${service} gets no privileges: its guest was not found`)
+
     for (const service of needs.unread) {
       await this.warning(
         `cannot read the guest of ${service}, so the API token gets no access to the storages and bridges needed to restore it`,
       )
     }
+
     const steps = [
       plan.text,
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
@@ -103,9 +107,12 @@ export default class AutopilotDeploy extends AutopilotCommand {
     if (timezone !== undefined) {
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
     }
+
     steps.push(sshPlan(settings, needs, granted).join('\n'))
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
+
     for (const step of steps) this.note(step)
+
     await confirm(this, 'Install the autopilot there?', flags)
     this.progress.start(`deploy ${name}`)
     await this.unwrap(plan.apply(options))
@@ -120,6 +127,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     for (const problem of deployed.problems) await this.warning(problem)
     if (deployed.problems.length > 0) this.endWith(EXIT_CODES.partial)
     if (deployed.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${deployed.fingerprint}`)
+
     const {node, vmid} = container
     // Only a terminal gets a login link, because other output may be stored in logs.
     const link = runtime.stdout.isTTY ? createLoginLink(deployed.url, token, runtime.now()).loginUrl : deployed.url

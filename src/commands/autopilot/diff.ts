@@ -43,6 +43,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     const since = momentAt(flags.since, now).getTime()
     const backup = await this.unwrap(chooseExport(autopilot, service, since))
     for (const doubt of backupWarnings(backup, now)) await this.warning(doubt)
+
     const reading = {autopilot, command: this, service, flags: {}}
     const earlier = await this.unwrap(withCopies(reading, backup, (from) => readExport(autopilot, service, from)))
     const resources = changesSince(earlier, await this.unwrap(readCluster(autopilot)))
@@ -55,6 +56,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     if (typed !== undefined && context !== undefined && typed !== context) {
       await this.warning(`the export was made from the context ${context}, but it is compared with ${typed}`)
     }
+
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
     return this.present(

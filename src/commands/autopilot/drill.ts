@@ -50,12 +50,15 @@ export default class AutopilotDrill extends RecoveryCommand {
     const steps = stepNames(drill)
     if (steps.length === 0) return this.present({drill: drill.name, steps}, {text: 'nothing to do'})
     if (flags['dry-run']) return this.present({dryRun: true, drill: drill.name, steps}, {text: steps.join('\n')})
+
     const [manual] = steps.filter((step) => isManual(step))
     // Fail early if manual steps need a terminal, before hours are spent on restores.
     if (manual !== undefined && !this.prompt.possible) await this.unwrap(this.prompt.confirm(manual, '--skip-manual'))
+
     const autopilot = await this.open()
     const restored = services.filter(({name}) => steps.includes(name))
     for (const guest of await this.unwrap(autopilot.part(RestoreTests).sweep(restored))) this.note(sweptText(guest))
+
     const run = autopilot.part(Drills).planFor(drill)
     return this.report(
       autopilot,

@@ -36,8 +36,10 @@ export default class AutopilotEdit extends AutopilotCommand {
 
     const saved = await replaceConfig(file, {expected: before, text}, this.runtime.now(), environment)
     if (saved.isErr()) this.failAndKeepText(saved.error)
+
     await this.edited?.discard()
     if (saved.value !== undefined) this.note(`the previous version is in ${saved.value}`)
+
     const isDeployed = this.deploymentRecord() !== undefined
     const next = isDeployed ? homelab`autopilot deploy` : homelab`autopilot validate --online`
     const purpose = isDeployed ? 'To apply it in the container' : 'To test it against your servers'
@@ -48,10 +50,12 @@ export default class AutopilotEdit extends AutopilotCommand {
     for (;;) {
       const edited = await editText(this.edited?.text ?? before, path.basename(file), this.runtime)
       if (edited.isErr()) this.failAndKeepText(edited.error)
+
       await this.edited?.discard()
       this.edited = edited.value
       const {text} = edited.value
       if (text === before) return text
+
       const settings = await this.load({file, text})
       if (settings.isOk()) {
         for (const warning of settings.value.warnings) await this.warning(warning)
@@ -60,6 +64,7 @@ export default class AutopilotEdit extends AutopilotCommand {
 
       const invalid = settings.error
       if (!this.prompt.possible) this.failAndKeepText(invalid)
+
       await reportFailure(invalid, this.runtime, false)
       const again = await this.prompt.confirm('Edit the file again?', '--no-input', true)
       if (!again.unwrapOr(false)) this.failAndKeepText(failure(invalid.kind, `${file} was not changed`))
@@ -69,6 +74,7 @@ export default class AutopilotEdit extends AutopilotCommand {
   private failAndKeepText(failed: Failure): never {
     const editedFile = this.edited?.file
     if (editedFile === undefined || failed.details?.editedFile !== undefined) this.fail(failed)
+
     const hint = sentences(failed.hint, `Your text is in ${editedFile}`)
     this.fail({...failed, hint, details: {...failed.details, editedFile}})
   }

@@ -52,6 +52,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
       if (argv.length > 0) {
         this.fail('usage', '--size cannot be used with service names', {hint: 'Leave one of them out'})
       }
+
       const estimate = estimateWhatIf({...scenario, sizeBytes: flags.size})
       return this.present<object, object>(estimate, {rows: estimate.methods, text: whatIfText(estimate)})
     }
@@ -61,6 +62,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
         hint: 'Add the size of one guest, e.g. --size 50GiB',
       })
     }
+
     const services = await this.services(argv as string[])
     const estimates = new StorageEstimates(await this.open())
     this.progress.start('estimate')

@@ -44,10 +44,13 @@ export default class AutopilotIgnore extends AutopilotCommand {
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
     const isAnswered = flags['path'] !== undefined || flags['yes'] === true
     if (isAnswered || typeof args['id'] !== 'string' || this.deploymentRecord() !== undefined) return []
+
     const autopilot = await this.open()
     if (auditFinding(autopilot, args['id']) !== undefined) return []
+
     const {choices, subject} = this.unwrap(planIgnore(autopilot, args['id']))
     if (choices.length === 1) return []
+
     const folders = choices.map((folder) => ({value: folder, text: folder}))
     return [{key: '--path', ask: 'Folder to ignore:', choices: () => folders, usual: () => subject}]
   }
@@ -57,6 +60,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const autopilot = await this.open()
     const audited = auditFinding(autopilot, args.id)
     if (audited !== undefined) return this.ignoreAudited(autopilot, audited)
+
     const plan = this.unwrap(planIgnore(autopilot, args.id, flags.path))
     const {covered, effect, entry, finding, isListed, line, service, setting} = plan
     const {file} = await this.unwrap(previewIgnore(autopilot, plan, this.environment))
@@ -75,6 +79,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const wasShown = this.prompt.possible && !flags.yes
     if (wasShown) {
       for (const text of preview) this.note(text)
+
       await confirm(this, 'Save this entry?', flags)
     }
 
@@ -95,6 +100,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   private async ignoreAudited(autopilot: Autopilot, finding: StoredFinding): Promise<object> {
     const {flags} = await this.parse(AutopilotIgnore)
     if (flags.path !== undefined) this.unwrap(fail('usage', `--path: finding ${finding.id} is not about a folder`))
+
     const context = this.unwrap(await this.clusterContext(autopilot.settings))
     const plan = this.unwrap(await planAuditIgnore(autopilot, finding, context))
     const {file, name} = plan.context

@@ -40,14 +40,17 @@ export default class AutopilotInstall extends AutopilotCommand {
         {text: `would write ${unit.file}:\n\n${text}`, verbatim: true},
       )
     }
+
     const {programs} = this
     if (flags.start && !(await hasSystemd(programs))) {
       this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {
         hint: prose`To run the autopilot in this terminal: ${homelab`autopilot serve`}`,
       })
     }
+
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
+
     // A running service keeps its old flags until it restarts, which must follow the reload of its unit.
     const next = previous === undefined ? unit.next : unit.next.toSpliced(1, 0, unit.restart)
     const warning = flags.start ? this.unwrap(await startUnit({...unit, next}, programs, this.environment)) : undefined

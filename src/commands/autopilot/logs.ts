@@ -41,6 +41,7 @@ export default class AutopilotLogs extends AutopilotCommand {
     if (flags.follow && this.format !== 'table') {
       this.fail('usage', `--follow cannot print ${this.format}`, {hint: 'Omit --follow, or use --since instead'})
     }
+
     const {services} = await this.settingsWithGuests()
     const [service] = args.service === undefined ? [] : await this.named(services, [args.service])
     const since = flags.since === undefined ? 0 : momentAt(flags.since, this.runtime.now()).getTime()
@@ -57,9 +58,11 @@ export default class AutopilotLogs extends AutopilotCommand {
     } else if (selected.length === 0) {
       this.note('no log entries match')
     }
+
     if (!flags.follow) return this.present(entries, {text: entries.map(entryText).join('\n'), verbatim: true})
 
     for (const entry of entries) this.line(entryText(entry))
+
     while (!this.signal.aborted) {
       await this.runtime.sleep(FOLLOW_INTERVAL_MS, this.signal)
       for (const entry of this.unwrap(reader.next()).filter(isSelected)) this.line(entryText(entry))

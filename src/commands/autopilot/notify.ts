@@ -36,6 +36,7 @@ export default class AutopilotNotify extends AutopilotCommand {
           hint: prose`Run: ${homelab`autopilot notify --summary`}`,
         })
       }
+
       await this.sendTest(args.channel)
       return this.present({channel: args.channel, sent: true}, {text: `${args.channel}: test message sent`})
     }
@@ -43,6 +44,7 @@ export default class AutopilotNotify extends AutopilotCommand {
     const autopilot = await this.open()
     if (flags.history) return this.showHistory(autopilot)
     if (flags.summary) return this.sendSummary(autopilot, flags['dry-run'])
+
     await this.deliver(autopilot)
     const rows = autopilot
       .part(Outbox)
@@ -81,6 +83,7 @@ export default class AutopilotNotify extends AutopilotCommand {
       if (!autopilot.settings.channels.some(({on}) => on.has('summary'))) {
         await this.warning('the summary is not sent, because no notification channel receives the event `summary`')
       }
+
       autopilot.part(Outbox).queue(summary)
       await this.deliver(autopilot)
     }

@@ -61,6 +61,7 @@ export default class AutopilotRecover extends RecoveryCommand {
 
   protected override async questions({flags}: Typed): Promise<readonly Question[]> {
     if ((flags['from'] ?? flags['kit'] ?? flags['storage']) !== undefined) return []
+
     const disks = (await dataDisks()).map(({point}) => point)
     return sourceQuestions(disks, this.environment)
   }
@@ -91,6 +92,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       if (!continues && !flags['dry-run']) {
         addedStorages = await this.addBackupStorages(autopilot, opened.bundle, request, flags)
       }
+
       opened = await this.findGuests(autopilot, opened, flags.storage)
       autopilot = await this.openRecovered(opened)
     }
@@ -101,6 +103,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       if (!flags.yes) await this.offerStart(autopilot, opened, run, report)
       return report
     }
+
     if (continues) {
       this.note(`continuing the recovery ${unfinished}`)
       return flags['dry-run'] ? this.showPlan(recorded) : carryOut(unfinished)
@@ -111,6 +114,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     const planning = {autopilot, bundle: opened.bundle, request, moves, ask: mayAsk ? ask : undefined}
     const plan = await this.unwrap(planRecovery(planning))
     if (flags['dry-run']) return this.showPlan(plan)
+
     this.note(planText(plan))
     this.unwrap(checkPlan(plan, opened.configFile))
     await this.confirmStart(addedStorages, flags)
@@ -125,6 +129,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     if (kit !== undefined) {
       return {kit: path.resolve(cwd, kit), ...(from !== undefined && {from: path.resolve(cwd, from)})}
     }
+
     if (from !== undefined) return {from: /^\.\.?(?:\/|$)/.test(from) ? path.resolve(cwd, from) : from}
     return this.fail('usage', 'missing backup source for the recovery', {
       hint: 'Use --kit FILE, --storage STORAGE or --from DESTINATION',
@@ -139,6 +144,7 @@ export default class AutopilotRecover extends RecoveryCommand {
         hint: prose`To see its progress: ${homelab`autopilot runs ${run}`}`,
       })
     }
+
     return run
   }
 }

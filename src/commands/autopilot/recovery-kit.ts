@@ -33,6 +33,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     await confirm(this, 'Print the passwords of all backups?', flags)
     const {kit, remember} = await this.unwrap(recoveryKit(autopilot, this.environment, flags.destination))
     for (const item of kit.missing) await this.warning(`the recovery kit lacks ${item}`)
+
     const text = flags.html ? (await import('../../autopilot/restore/kit/page.js')).kitPage(kit) : kitText(kit)
     if (flags.to !== undefined) {
       const file = path.resolve(this.runtime.cwd, flags.to)

@@ -47,6 +47,7 @@ export default class AutopilotRemove extends EntryCommand {
 
   protected override async questions({args}: Typed): Promise<readonly Question[]> {
     if (args['name'] !== undefined) return []
+
     const choices = entryChoices(await this.open(), this.environment)
     return [{key: 'name', ask: 'What do you want to remove?', choices: () => choices}]
   }
@@ -57,6 +58,7 @@ export default class AutopilotRemove extends EntryCommand {
     const entry = this.unwrap(await findEntry(autopilot, argv as string[], this.environment))
     const {name} = entry
     if (this.isDeployed) this.unwrap(checkDeployedGuest(autopilot, entry))
+
     const removal = entry.removal && this.unwrap(entry.removal())
     const edit = removal && (await this.prepare(autopilot, removal.edit))
     const service = flags['delete-backups'] ? this.unwrap(serviceToDelete(entry, this.isDeployed)) : undefined
@@ -85,12 +87,15 @@ export default class AutopilotRemove extends EntryCommand {
 
     removal?.prepare?.()
     if (edit !== undefined) await this.unwrap(edit.save())
+
     const done: OwnBackups[] = []
     for (const stored of planned) done.push(await deleteBackups(autopilot, stored))
+
     autopilot.state.transaction(() => removal?.finish?.(edit?.texts ?? []))
 
     const failed = done.filter(({obstacle}) => obstacle !== undefined)
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
+
     const notes = [
       ...(service === undefined ? (removal?.notes ?? []) : finishDeletion(autopilot, storedName(service), done)),
       ...(this.isDeployed ? [prose`To apply the change to the deployed autopilot: ${homelab`autopilot deploy`}`] : []),

@@ -31,6 +31,7 @@ export default class AutopilotRename extends EntryCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (typed.args['name'] !== undefined) return []
+
     const autopilot = await this.open()
     const {services, skipped} = autopilot.settings
     const renameable = [...services, ...skipped].filter(({type}) => RENAMEABLE_TYPES.includes(type))
@@ -62,6 +63,7 @@ export default class AutopilotRename extends EntryCommand {
         },
       )
     }
+
     const autopilot = await this.open()
     const {settings, state} = autopilot
     const all = [...settings.services, ...settings.skipped]
@@ -76,6 +78,7 @@ export default class AutopilotRename extends EntryCommand {
         },
       )
     }
+
     this.unwrap(await checkNewName(autopilot, from, to))
     this.unwrap(checkIdle(autopilot, from))
     const edit = await this.prepare(autopilot, (text) => renameService(text, from, to, storedAs))
@@ -84,12 +87,14 @@ export default class AutopilotRename extends EntryCommand {
     if (flags['dry-run']) {
       return this.present({...result, changed: false, dryRun: true}, {text: `would rename ${from} to ${to}`})
     }
+
     await this.unwrap(edit.save())
     state.renameService(from, to)
     const checks = settings.monitoring.services.find(({name}) => name === from)?.checks ?? []
     if (checks.some(({type}) => type === 'push')) {
       await this.warning(`the URL of the push check has changed. The dashboard page of ${to} shows the new one`)
     }
+
     const folderNote =
       to === storedAs ? [] : [`Its backups continue. On the backup disks, they keep the name ${storedAs}.`]
     return this.present({...result, changed: true}, {text: [`renamed ${from} to ${to}`, ...folderNote].join('\n')})
@@ -102,10 +107,12 @@ async function checkNewName(autopilot: Autopilot, from: string, to: string): Pro
   const hint = 'Choose another name'
   const checked = checkName('service', to, all, hint)
   if (checked.isErr()) return checked
+
   const owner = all.find(({name, storedAs}) => name !== from && storedAs === to)
   if (owner !== undefined) {
     return fail('already-exists', `the backups of ${owner.name} are stored under the name ${to}`, {hint})
   }
+
   if ((await findRemoved(autopilot, to)) === undefined) return ok()
   return fail('already-exists', `a removed service named ${to} still has backups`, {hint})
 }

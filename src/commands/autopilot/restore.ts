@@ -70,6 +70,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     const {chosen, service} = await this.choose(args.service, asksHow)
     // A Proxmox guest is restored by its node, so this machine's system does not matter.
     if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
+
     const flags = {...typed, ...chosen}
     const commandFor = ({id}: Backup, to = flags.to): Advice =>
       restoreLine(service.name, id, {...flags, to}, this.runtime.cwd)
@@ -81,13 +82,16 @@ export default class AutopilotRestore extends AutopilotCommand {
     }
 
     if (flags.undo) return undoRestore(context)
+
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
+
     const {backup, folder: offeredFolder, wasAsked} = await backupToRestore(context)
     flags.to ??= offeredFolder
     if (isMissingOnly(context)) return putBackMissing(context, backup, wasAsked)
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
+
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     const where = defined({
       allowsOtherDisk: flags['allow-other-disk'] || undefined,
@@ -109,6 +113,7 @@ export default class AutopilotRestore extends AutopilotCommand {
   private async choose(name: string | undefined, asksHow: boolean): Promise<ChosenRestore> {
     const services = await (name === undefined ? this.services([]) : this.restorableServices([name]))
     if (name !== undefined) return {service: services[0]!, chosen: {}}
+
     const autopilot = await this.open()
     const removed = removedServices(autopilot)
     const restorable = [...services, ...removed]

@@ -81,6 +81,7 @@ export default class AutopilotResume extends AutopilotCommand {
     // Resume a restore first, because a half-restored service blocks its own backups.
     const run = args.run ?? (unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0])?.run
     if (run === undefined) return this.present(summarizeResults([], 0), {text: 'no unfinished run to resume'})
+
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length

@@ -61,10 +61,12 @@ export default class AutopilotRollback extends AutopilotCommand {
 
     const confirmRestore = async ({id, time}: Backup, problem: string): Promise<boolean> => {
       if (flags['restore-data']) return true
+
       const backup = `backup ${shortBackupId(id)} of ${formatTime(time)}`
       const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }
+
     await confirm(this, `Do you want to ${rollbackText(args.service, rollbackPoint)}?`, flags)
     return this.report(autopilot, 1, ROLLBACKS, (onDone, onPhase) =>
       runs.returnTo(service!, rollbackPoint, {parallel: 1, signal: this.signal, onDone, onPhase, confirmRestore}),

@@ -35,6 +35,7 @@ export default class AutopilotRuns extends AutopilotCommand {
 
       // Print the hints when the command closes, so that they appear below the table.
       if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(joinProse(['', ...hints], '\n')))
+
       const output = steps.map((step) => stepOutput(step))
       return this.present(output, {
         ...(this.format === 'table' && {rows: steps.flatMap((step) => [step, ...phaseRows(step)])}),

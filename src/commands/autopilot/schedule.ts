@@ -30,6 +30,7 @@ export default class AutopilotSchedule extends AutopilotCommand {
     const {schedule = backup.schedule} = args
     const changed = schedule !== backup.schedule
     if (changed) await this.save(file, schedule, timeZone)
+
     const text = `backup schedule: ${schedule} (${timeZone})`
     return this.present({file, schedule, timeZone, changed}, {text, nameKey: 'schedule'})
   }
@@ -39,6 +40,7 @@ export default class AutopilotSchedule extends AutopilotCommand {
     if (nextScheduled(schedule, now / 1000, timeZone) === undefined) {
       this.fail('usage', `invalid schedule "${schedule}"`, {hint: "Use a time such as 02:00 or 'sun 04:30'"})
     }
+
     const expected = this.unwrap(checkEditable(file, this.environment))
     const text = this.unwrap(replaceSetting(expected, ['backup', 'schedule'], schedule))
     await this.unwrap(this.load({file, text}))

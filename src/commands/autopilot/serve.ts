@@ -74,12 +74,14 @@ export default class AutopilotServe extends CredentialCommand {
       this.daemonLog.write(text)
       this.note(text)
     }
+
     const loginWatch = await LoginWatch.start(() =>
       loginDigest(this.environment, autopilot.settings, this.globals.context),
     )
     const daemon = new Daemon(autopilot, log, async () => {
       const next = await watch.next()
       if (next !== undefined) this.daemonLog.logFile = next.settings.logFile
+
       const hasNewLogin = await loginWatch.hasChanged()
       return next ?? (hasNewLogin ? autopilot.fresh() : undefined)
     })
@@ -112,12 +114,15 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${address.urls.join(' ')}`)
     const login = {token, folder, isTerminal: this.runtime.stdout.isTTY}
     for (const line of dashboardLines(address, login, this.runtime.now())) this.paragraph(line)
+
     for (const warning of startWarnings(autopilot.settings)) await this.warning(warning)
+
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))
     if (this.runtime.stdout.isTTY) {
       this.note('stopped: no backups or health checks will run until you start the daemon again')
     }
+
     this.daemonLog.write('stopping')
     await server.close()
     // Interrupted runs record their progress, and are continued at the next start.

@@ -61,6 +61,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     await reviewRestoreAccess(autopilot)
     await Promise.all(asked.map(({name}) => reviewStop(autopilot, name)))
     if (flags.lost === undefined) await auditIfDue(autopilot, {isAsked: true})
+
     this.progress.stop()
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
     // reports that.
@@ -68,8 +69,10 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (flags.lost !== undefined) {
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
     }
+
     await this.warnAboutUnlistedGuests(autopilot)
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
+
     await this.deliver(autopilot)
     const output = {isLocal: flags.local, isTable: this.format === 'table'}
     const daemon = await reportDaemon(this, autopilot, output)
@@ -78,6 +81,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const all = statuses.map((row) => ({...(output.isTable ? withBackupProblem(row) : row), daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
+
     const typeLabels = new Map(asked.map((service) => [service.name, typeLabel(service)]))
     const isOne = args.service !== undefined
     const shown = this.present(isOne ? rows[0]! : rows, {
@@ -90,6 +94,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (this.format === 'table' && findings.length > 0) {
       this.onClose(() => this.note(prose`\n${joinProse(findings, '\n\n')}`))
     }
+
     return shown
   }
 

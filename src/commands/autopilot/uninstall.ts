@@ -19,6 +19,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
     const unit = unitFor([], environment).file
     const isInstalled = hasUnit(environment)
     if (!isInstalled) this.refuseIfElsewhere()
+
     // An invalid config file must not keep anyone from leaving.
     const settings = await this.load().unwrapOr(undefined)
     const file = findAutopilotFile(environment, {file: this.file, onUnapproved() {}}).unwrapOr('')
@@ -38,6 +39,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
         prose`lingering stays as it is, in case other services need it. To turn it off: ${runOn('this-computer')`loginctl disable-linger`}`,
       )
     }
+
     return present(`stopped the autopilot and deleted ${unit}`, {changed: true})
   }
 
@@ -49,6 +51,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
         hint: prose`To remove that container: ${homelab`autopilot deploy --remove`}`,
       })
     }
+
     if (hasUnit({...this.environment, uid: 0})) {
       this.fail('refused', 'the autopilot is installed as a system service', {
         hint: prose`Run: ${runOn('this-computer')`sudo homelab autopilot uninstall`}`,

@@ -69,12 +69,14 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const {signal} = this
     const {parallel} = flags
     if (flags.check) return this.list(autopilot, services, parallel)
+
     const names = services.map(({name}) => name)
     for (const {run, service} of interruptedSteps(autopilot.state, 'update', names)) {
       this.note(
         prose`run ${run} has not finished the update of ${service}; to resume the run: ${homelab`autopilot resume ${run}`}`,
       )
     }
+
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
       runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
     )
@@ -99,6 +101,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     this.endWith(exitCodeOfResults(outcomes, services.length))
     const failed = outcomes.filter((result) => !result.ok)
     for (const {error, target} of failed) await this.warning(sentences(`${target}: ${error.message}`, error.hint))
+
     const unchecked = services.length - (outcomes.length - failed.length)
     const rows = checked.flatMap((result) =>
       result.ok ? result.value.map((update) => ({service: result.target, ...update})) : [],

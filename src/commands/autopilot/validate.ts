@@ -40,6 +40,7 @@ export default class AutopilotValidate extends AutopilotCommand {
 
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
     if (channels.length === 0) await this.warning(NO_CHANNEL)
+
     this.unwrap(checkPlugins(pluginsOf(settings)))
     const summary = {file, services: services.length, channels: channels.length}
     const hasRepositoryOrCopies = settings.backup.repository !== undefined || settings.copies.length > 0
@@ -49,6 +50,7 @@ export default class AutopilotValidate extends AutopilotCommand {
         `${assumption}. If that location is wrong, set the place key in the config file, e.g. place: home or place: office`,
       )
     }
+
     if (!flags.online || autopilot === undefined) {
       const forecasts = autopilot === undefined ? [] : await forecastDestinations(autopilot)
       const destinations = forecasts.filter(({download}) => download !== undefined)
@@ -58,6 +60,7 @@ export default class AutopilotValidate extends AutopilotCommand {
     }
 
     if (settings.guests !== undefined) this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster()))
+
     await this.warnAboutUnlistedGuests(autopilot)
     const {checked, details, isValid, lines} = await validateOnline(this, autopilot)
     const exitCode = isValid ? 0 : EXIT_CODES['check-failed']

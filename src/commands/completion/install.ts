@@ -22,6 +22,7 @@ export default class CompletionInstall extends BaseCommand<Installed> {
     const {args, flags} = await this.parse(CompletionInstall)
     const shell = (args.shell as Shell | undefined) ?? loginShell(this.environment)
     if (shell === undefined) return this.fail('usage', 'unknown login shell', {hint: `name it: ${SHELLS.join(', ')}`})
+
     const dryRun = flags['dry-run']
     const done = this.unwrap(installCompletion(shell, this.environment, dryRun))
     const {changed, file, profile} = done

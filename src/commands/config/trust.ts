@@ -45,6 +45,7 @@ export default class ConfigTrust extends ConfigurationCommand {
 
     if (desired) {
       for (const line of lines) this.note(line)
+
       await this.confirmed(`Approve ${file}?`, flags.yes)
     }
 

@@ -34,6 +34,7 @@ export default class Apply extends ResourceCommand {
     if (!flags['dry-run'] && (flags.prune || desired.some(({kind}) => kind === 'vm' || kind === 'lxc'))) {
       this.unwrap(await awaitGuestTasks(await this.pve(), this.waitOptions(flags)))
     }
+
     const plan = await this.unwrap(service.plan(desired, {...settings, restart: flags.restart}))
     return this.applyPlan(plan, flags, 'Apply')
   }

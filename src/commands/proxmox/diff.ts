@@ -38,11 +38,13 @@ export default class Diff extends ResourceCommand {
     if (flags.file === undefined) {
       return this.fail('usage', 'nothing to compare with', {hint: 'Use -f PATH, or --since WHEN'})
     }
+
     const {desired, settings} = await this.load(flags.file, flags)
     const {resources} = await this.unwrap((await this.use(ApplyService)).diff(desired, settings, flags.all))
     const isInvalid = resources.some(({problems}) => problems?.some(({code}) => code === 'invalid-parameter'))
     const refused = isInvalid ? refusalFailure(resources) : undefined
     if (refused !== undefined) this.fail(refused)
+
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
     return this.present({equal: isEqual, resources}, planView(planText(resources), resources))

@@ -41,6 +41,7 @@ export default class ClusterExport extends BaseCommand {
     const exported = await this.unwrap((await this.use(ExportService)).export(kind, names))
     await this.reportGaps(exported)
     if (flags.to === undefined) return this.print(exported)
+
     const isCovered = (other: string) => names.length === 0 && (kind?.kind ?? other) === other
     return this.save(exported, flags.to, isCovered, flags['dry-run'])
   }
@@ -66,6 +67,7 @@ export default class ClusterExport extends BaseCommand {
 
     for (const [cause, titles] of byCause) await this.warning(`cannot read ${[...titles].join(', ')}: ${cause}`)
     if (unreadable.length > 0) this.endWith(EXIT_CODES.partial)
+
     const pending = resources.filter(({hasPending}) => hasPending).map(({title}) => title)
     if (pending.length > 0) this.note(`the export includes changes that are not in effect yet: ${pending.join(', ')}`)
   }
@@ -76,6 +78,7 @@ export default class ClusterExport extends BaseCommand {
     const {stdout} = this.runtime
     // Output for people is cleaned of control characters, which would change the notes in a redirected export.
     if (this.format !== 'table' || stdout.isTTY) return this.present(documents, {text: text.trimEnd(), verbatim: true})
+
     stdout.write(text)
     return this.present(documents, {text: ''})
   }

@@ -34,6 +34,7 @@ export default class Inventory extends HostsCommand {
     if (flags.host !== undefined) {
       const [host] = list.hosts
       if (host !== undefined) return this.answerAnsible(hostVariables(host))
+
       this.fail('not-found', `host "${flags.host}" is not in the inventory`, {
         hint: prose`See: ${homelab`proxmox inventory`}`,
       })

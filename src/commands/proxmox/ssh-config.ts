@@ -47,9 +47,11 @@ export default class SshConfig extends HostsCommand {
         hint: 'Choose another --suffix',
       })
     }
+
     const keyOptions = await this.keyOptions(service, list.hosts, flags.timeout)
     const text = sshConfig(list.hosts, keyOptions, jump && jumpOptions(jump))
     if (file === undefined) return this.present(list, {text, rows: list.hosts, verbatim: true})
+
     this.unwrap(file.write(text, list.complete))
     return this.present(list, {text: `wrote ${counted(list.hosts.length, 'host')} to ${file.path}`, rows: list.hosts})
   }
@@ -76,10 +78,12 @@ export default class SshConfig extends HostsCommand {
     const options = new Map<number, Record<string, string>>()
     const refresh = async ({address, addressSource, name, node, type, vmid}: Host): Promise<void> => {
       if (node === undefined) return
+
       const keys = await service.read({node, type, vmid}, {address, source: addressSource}, timeoutMs)
       if (this.signal.aborted) this.fail('interrupted', 'interrupted')
       if (keys.isErr()) return this.warning(`${name}: ${keys.error.message}`)
       if ('doubt' in keys.value) return this.warning(`${name}: ${keys.value.doubt}`)
+
       const known = knownHosts.update(keys.value)
       if (known.isErr()) {
         await this.warning(`${name}: ${known.error.message}`)

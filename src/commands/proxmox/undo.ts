@@ -65,12 +65,14 @@ export default class Undo extends ResourceCommand {
         hint: prose`Use a number from the first column of: ${homelab`proxmox history`}`,
       })
     }
+
     const {endpoints} = await this.settings()
     this.#records = this.unwrap(readHistory(new HistoryStore(this.environment), endpoints, (text) => this.note(text)))
     const record =
       id === undefined ? latestUndoable(this.#records) : this.#records.find((known) => known.id === Number(id))
     const missing = id === undefined ? 'there is no change to undo' : `change ${id} not found`
     if (record === undefined) this.fail('not-found', missing, {hint: prose`See: ${homelab`proxmox history`}`})
+
     this.note(`change ${record.id}: ${record.command}, ${asTime(record.startedAt)}`)
     return record
   }
@@ -79,6 +81,7 @@ export default class Undo extends ResourceCommand {
     this.undoOf = record.id
     const result = await this.applyPlan(plan, flags, 'Make')
     if (flags['dry-run'] === true) return result
+
     const applied = result as Applied
     // A deletion is irreversible itself, but it reverts the creation completely.
     const kept = plan.preview.resources.filter(({action}) => action !== 'delete')
@@ -87,6 +90,7 @@ export default class Undo extends ResourceCommand {
     // A failed undo stays the latest change. Otherwise a retry would revert an earlier, unrelated change.
     if (isImpossible) this.endWith(EXIT_CODES.refused)
     else if (applied.ok) await this.markUndone(record)
+
     const text = isImpossible
       ? prose`nothing could be undone. To undo an earlier change, pass its ID from: ${homelab`proxmox history`}`
       : joinProse([appliedText(applied), notUndone.length > 0 && 'some parts could not be undone'], '; ')

@@ -28,6 +28,7 @@ export default class SimulatorReset extends SimulatorCommand<SimulatorRow> {
     const {name} = flags
     const record = await this.unwrap(resetInstance(this.stateDir, name, this.fixtureName(flags.fixture)))
     if (await this.hasContext(name)) await this.keepContext(record, instanceTokenSecret(record))
+
     const row = await this.simulatorRow(record, 'running')
     return this.present(row, {text: `reset ${name} to ${row.fixture}`})
   }

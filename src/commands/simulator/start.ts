@@ -60,10 +60,12 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
     }
     const withContext = !flags['no-context']
     if (withContext) await this.checkContextName(name)
+
     const record = flags.foreground
       ? await this.serve(name, request, withContext)
       : await this.unwrap(startInstance(this.stateDir, name, request))
     if (withContext) await this.keepContext(record, instanceTokenSecret(record))
+
     const row = await this.simulatorRow(record, 'running')
     const how = row.resumed ? 'resumed' : 'running'
     return this.present(row, {

@@ -66,6 +66,7 @@ function checkImage(name: string, image: Fields): Violation[] {
   for (const key of ['url', 'checksumUrl'] as const) {
     const address = image[key]
     if (typeof address !== 'string' || address === '' || isWebAddress(address)) continue
+
     violations.push({
       path: at(key),
       message: 'is not a valid URL',
@@ -90,6 +91,7 @@ function checkImage(name: string, image: Fields): Violation[] {
 
 function isWebAddress(text: string): boolean {
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return false
+
   const {password, username} = new URL(text)
   return username === '' && password === ''
 }
@@ -108,6 +110,7 @@ function checkContext(name: string, context: Fields): Violation[] {
   const endpoints = Array.isArray(context.endpoints) ? context.endpoints : [context.endpoints]
   for (const [i, endpoint] of endpoints.entries()) {
     if (typeof endpoint !== 'string' || endpoint === '' || normalizeEndpoint(endpoint) !== undefined) continue
+
     violations.push({
       path: Array.isArray(context.endpoints) ? at('endpoints', i) : at('endpoints'),
       message: 'is not a valid URL',
@@ -132,6 +135,7 @@ function checkContext(name: string, context: Fields): Violation[] {
 
 function checkToken(at: (...path: PropertyKey[]) => PropertyKey[], value: unknown): Violation[] {
   if (value === undefined) return []
+
   const token = asRecord(value)
   const violations = oneOf(token, SECRET_KEYS, at('token'), 'secret')
   if (typeof token.id === 'string' && !/^[^\s!]+@[^\s!@]+![A-Za-z][\w.-]+$/.test(token.id)) {

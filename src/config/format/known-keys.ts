@@ -13,6 +13,7 @@ export function keysAt(schema: ZodMiniType | undefined, path: readonly PropertyK
   const {element, innerType, options, shape, valueType} = (schema?._zod.def ?? {}) as SchemaDefinition
   const alternatives = innerType === undefined ? options : [innerType]
   if (alternatives !== undefined) return alternatives.flatMap((alternative) => keysAt(alternative, path))
+
   const [first, ...rest] = path
   if (first === undefined || schema === undefined) return Object.keys(shape ?? {})
   return keysAt(element ?? valueType ?? shape?.[String(first)], rest)

@@ -52,8 +52,10 @@ export function parseEach<T>(
     const checked = read.map((located) => checkValue(located, form))
     const problems = checked.flatMap((result) => (result.isErr() ? result.error : []))
     if (problems.length > 0) return err(problems)
+
     const values = checked.flatMap((result) => (result.isOk() ? [result.value] : []))
     if (values.length > 0) return ok({values, several: values.length > 1 || read.some(({isListed}) => isListed)})
+
     const empty = form.schema.safeParse({})
     return empty.success
       ? ok({values: [empty.data], several: false})
@@ -86,8 +88,10 @@ export function readValues(
     const {col, line} = lines.linePos(offset)
     return {file, line, column: col, message, remedy}
   }
+
   const syntax = documents.flatMap((document) => syntaxProblems(document))
   if (syntax.length > 0) return err(syntax.map(problemAt))
+
   const [, second] = documents
   if (!several && second !== undefined) {
     const remedy = 'use a separate file for each document'
@@ -100,6 +104,7 @@ export function readValues(
     if (read.isErr()) {
       return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
     }
+
     for (const {at, value} of read.value) {
       const locateIn = (violation: Violation) =>
         locate({...violation, path: [...at, ...violation.path]}, document, lines, file)
@@ -148,22 +153,27 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
       }
 
       if (ancestors.length > MAX_DEPTH) return report('is nested too deeply', 'use fewer levels')
+
       const target = isAlias(node) ? node.resolve(document) : node
       if (target === undefined) {
         return report('has an alias without an anchor', 'define &name before *name, or quote the text')
       }
+
       if (ancestors.includes(target)) return report('has an alias inside its own anchor', 'remove the alias')
       if (role === 'key' && !isScalar(target)) {
         return report('has a list or a map as a key', 'use a name, or quote the text')
       }
+
       // Node throws if a path, an argument or a variable contains one.
       if (isScalar(target) && String(target.value).includes('\0')) {
         return report('has a null character', 'remove it, or use single quotes to keep a backslash')
       }
+
       const parent = ancestors.at(-1)
       if (role === 'value' && isPair(parent) && isMergeKey(parent.key) && !isMergeable(target, document)) {
         return report('merges something that is not a map', 'use a map or an alias of a map after <<')
       }
+
       return undefined
     },
   })
@@ -216,6 +226,7 @@ function locate(violation: Violation, document: Document, lines: LineCounter, fi
       const pair = node.items.find((item) => isPair(item) && String(item.key) === String(part))
       if (!pair) break
       if (isNode(pair.key)) offset = pair.key.range?.[0] ?? offset
+
       next = pair.value
     } else {
       next =

@@ -88,6 +88,7 @@ function loginOf(raw: RawContext, folders: Folders): Login | undefined {
   }
 
   if (raw.user === undefined) return undefined
+
   const {password, passwordCommand, passwordEnv, passwordFile} = raw
   const source = sourceOf({value: password, command: passwordCommand, env: passwordEnv, file: passwordFile}, folders)
   return {kind: 'password', username: raw.user, ...(source !== undefined && {password: source})}

@@ -32,6 +32,7 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
 
   const value = valueAt(root, path)
   if (value === undefined) return [{path, message: 'is missing', remedy: 'add it'}]
+
   const isQuoted = form.quotesValues === true && (typeof value !== 'object' || value === null)
   const invalid = (remedy = 'see the reference for its format'): Violation[] => [
     {
@@ -61,6 +62,7 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
       if (fitting !== undefined) {
         return fitting.flatMap((inner) => violationsOf({...inner, path: [...path, ...inner.path]}, root, form))
       }
+
       const forms = new Set(issue.errors.flatMap(expectedForms))
       return invalid(forms.size === 0 ? undefined : `write ${[...forms].join(' or ')}`)
     }
@@ -87,6 +89,7 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
 function unknownKey(key: string, path: readonly PropertyKey[], form: Vocabulary): Omit<Violation, 'path'> {
   const remedy = form.replacementAt?.([...path, key])
   if (remedy !== undefined) return {message: 'is no longer supported', remedy}
+
   const known = form.knownKeys(path)
   const near = closest(key, known)
   return {
@@ -101,6 +104,7 @@ function expectedForms([issue]: readonly $ZodIssue[]): string[] {
   if (issue.code === 'invalid_type') return [NAMES[issue.expected] ?? issue.expected]
   if (issue.code === 'invalid_value') return issue.values.map(String)
   if (issue.code !== 'invalid_union') return []
+
   const inner = issue.errors.map(expectedForms)
   return inner.some((forms) => forms.length === 0) ? [] : inner.flat()
 }

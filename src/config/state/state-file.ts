@@ -17,6 +17,7 @@ export function readChecked<T>(file: string, schema: z.ZodMiniType<T>): Result<T
 
   const checked = schema.safeParse(jsonOf(text))
   if (checked.success) return ok(checked.data)
+
   const [issue] = checked.error.issues
   const place = (issue?.path ?? []).join('.')
   return fail('config-invalid', `invalid content in ${file}${place === '' ? '' : ` at ${place}`}`, {

@@ -56,6 +56,7 @@ const RULES = dictionary<Rule>({
 export function backupGrants(line: CommandLine, release: string): readonly string[] | undefined {
   const rule = RULES[line.command]
   if (rule === undefined) return undefined
+
   const grants = ['/vms VM.Audit', ...rule(line, release)]
   const selectsByPool = line.args.some((word) => /(?:^(?:-l)?|[=, ])pool\s*!?=/.test(word))
   if (selectsByPool) grants.push('/pool Pool.Audit')
@@ -80,6 +81,7 @@ function restoreGrants(line: CommandLine): readonly string[] {
   if (hasAny(line, '--start', '--stop', '--live')) grants.push('/vms VM.PowerMgmt')
   if (hasAny(line, '--cores')) grants.push('/vms VM.Config.CPU')
   if (hasAny(line, '--memory')) grants.push('/vms VM.Config.Memory')
+
   const keys = compact(line.args.map((word) => /^(?:--set=)?([a-z][\w-]*)=/.exec(word)?.[1]))
   return [...grants, ...keys.flatMap((key) => optionGrants(key))]
 }

@@ -32,6 +32,7 @@ export function parseCommandLine(typed: readonly string[], commands: readonly Kn
       const known =
         commands.find(({hiddenAliases}) => hiddenAliases.includes(id)) ?? commands.find((entry) => entry.id === id)
       if (known === undefined) continue
+
       const rest = words.slice(length)
       const own = rest.includes('--') ? rest.slice(0, rest.indexOf('--')) : rest
       return {

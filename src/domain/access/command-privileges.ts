@@ -81,6 +81,7 @@ export function grantsFor(options: readonly string[], uses: readonly RecordedUse
         a.grants.length - b.grants.length,
     )
     for (const grant of best?.grants ?? []) grants.add(grant)
+
     for (const option of best?.options ?? []) left.delete(option)
   } while (left.size > 0)
 

@@ -66,9 +66,11 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
   if (type === 'qemu' && !isNew) onGuests.push('VM.Config.Cloudinit')
   // Most options need this privilege. So does removing the `unfinished` mark after a multi-step creation.
   if (settings.some(([flag]) => !PART_OF_CLONE.test(flag))) onGuests.push('VM.Config.Options')
+
   // A full clone on local storage reaches another node by a migration, which is such a step.
   const mayLeaveNode = has(/^count$/, /^(?!1$)/) || has(/^node$/, /^(?!auto$)/)
   if (mayLeaveNode && !isNew && !has(/^linked$/)) onGuests.push('VM.Migrate', 'VM.Config.Options')
+
   const grants = ['/sdn SDN.Use', '/storage Datastore.AllocateSpace', '/storage Datastore.Audit']
   // Choosing a node needs the load of all nodes.
   if (!has(/^node$/) || has(/^node$/, /^auto$/)) grants.push('/nodes Sys.Audit')
@@ -95,6 +97,7 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
 export function optionGrants(key: string): readonly string[] {
   if (key === 'startup') return ['/ Sys.Modify']
   if (/^(?:hostname|nameserver|searchdomain)$/.test(key)) return ['/vms VM.Config.Network']
+
   const rules = [...RULES.qemu, ...RULES.lxc].filter(([names]) => names.test(key))
   return rules.flatMap(([, privileges]) => privileges.map((privilege) => `/vms ${privilege}`))
 }

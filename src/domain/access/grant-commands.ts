@@ -61,6 +61,7 @@ export function grantOf(
     missing.some((privilege) => privileges.includes(privilege))
   const [smallest] = roles.filter(fits).toSorted((a, b) => a.privileges.length - b.privileges.length)
   if (smallest !== undefined && smallest.id !== 'Administrator') return grantRole(path, smallest.id, grantee)
+
   const [privilege = ''] = missing
   const name = privilege.replaceAll('.', '-')
   return inSequence(createRole(name, [...kept, privilege].toSorted()), grantRole(path, name, grantee))

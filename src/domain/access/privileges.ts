@@ -8,6 +8,7 @@ export type Permissions = Readonly<Record<string, unknown>>
 export function hasOnNode(permissions: Permissions, node: string, privilege: string): boolean {
   const own = permissions[`/nodes/${node}`]
   if (isGrants(own)) return own[privilege] !== undefined
+
   const all = permissions['/nodes']
   return isGrants(all) && isOn(all[privilege])
 }

@@ -46,6 +46,7 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
     if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))) {
       return asDroppedOut(fault, guest.vmid, service !== undefined)
     }
+
     return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
   })
 }
@@ -58,6 +59,7 @@ function leftOutFault(guest: Guest, config: GuestConfig, {key, kind, volume}: Di
       paths: [volume],
     })
   }
+
   const remedy = includeDisks(guest, config, [key])
   return warning('disk-excluded', 'backups leave out disks whose backup option is off', {...remedy, paths: [key]})
 }
@@ -103,6 +105,7 @@ function includeDisks(
   const virtual = keys.filter((key) => !readDisk(type, key, String(config[key])).volume.startsWith('/dev/'))
   const [first, ...others] = virtual
   if (first === undefined) return {advice: 'Back up the files on physical disks from inside the VM.'}
+
   const include = (guest: string, key: string) => homelab`proxmox ${topicOf(type)} disk set ${guest} ${key} --backup`
   return {
     advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
@@ -115,12 +118,15 @@ function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
   const {type} = subject.guest
   const newest = newestGood(subject)
   if (newest?.saved === undefined) return []
+
   const missing = unsavedDisks(type, config, newest.saved)
   if (missing.length === 0) return []
+
   const fix = backUpNow(newest.storage)
   if (savedDisks(type, newest.saved).length === 0) {
     return [problem('no-disks', 'the newest backup contains no disk', {fix})]
   }
+
   const hasDroppedOut = (disk: DiskLine) => subject.backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))
   const report = missing.some(hasDroppedOut) ? problem : warning
   return [
@@ -142,10 +148,12 @@ export function unsavedDisks(type: GuestType, config: GuestConfig, saved: GuestC
 /** A second job without `exclude-path` saves everything. */
 function excludedPathFaults({guest}: GuestFacts, facts: AuditFacts): Fault[] {
   if (guest.type !== 'lxc') return []
+
   const byJob = workingJobs(guest, facts).map(({excludedPaths = []}) =>
     excludedPaths.filter((path) => !isSystemPath(path)),
   )
   if (byJob.length === 0 || byJob.some((paths) => paths.length === 0)) return []
+
   const advice =
     'If these paths hold data, such as Docker volumes, narrow exclude-path in the job or in /etc/vzdump.conf.'
   return [warning('path-excluded', 'backups leave out the paths in exclude-path', {advice, paths: byJob.flat()})]
@@ -159,6 +167,7 @@ function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): 
     .filter(({kind, mountPath, volume}) => kind === 'bind' && !isSystemPath(volume) && !isDeviceNode(volume, mountPath))
     .map(({options, volume}) => {
       if (options['backup'] !== true) return folderFault(volume)
+
       const reason = 'backup=1 has no effect on bind mounts, so no backup contains them'
       return problem('host-data', reason, {advice, paths: [volume]})
     })

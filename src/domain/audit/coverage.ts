@@ -34,6 +34,7 @@ export function exemptionOf(
 ): 'excluded' | 'template' | undefined {
   if (enabledJobs(guest, facts).length > 0) return undefined
   if (guest.template) return 'template'
+
   const {jobs = []} = facts
   // People also exclude a guest from the main job because it has a job of its own.
   const hasOwnJob = jobs.some((job) => !job.all && selects(job, guest))
@@ -53,6 +54,7 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
 
   const recent = subject.backups.filter((backup) => facts.nowMs - timeOf(backup) <= RECENT_MS)
   if (service === undefined && recent.some(({notes}) => isByAutopilot(notes))) return []
+
   const idleJob = enabled[0] ?? idleJobOf(guest, facts.jobs)
   if (idleJob !== undefined) return [idleJobFault(idleJob, guest, facts)]
 
@@ -60,9 +62,11 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (recent.length > 0 || facts.nowMs - savedBeforeSleep(subject, facts) <= RECENT_MS) {
     return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
   }
+
   if (isNewGuest(subject, facts)) {
     return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
   }
+
   return [problem('no-job', 'not in any backup job', remedy)]
 }
 
@@ -88,6 +92,7 @@ export function isNewGuest({config, guest}: GuestFacts, facts: AuditFacts): bool
 /** An exclusion stays in its job when the guest is deleted without `purge`, and then applies to the next guest. */
 export function exclusionFaults({config, guest}: GuestFacts, facts: AuditFacts): Fault[] {
   if (lifetimeOf(guest, config, facts).deletedMs === 0) return []
+
   const reason = 'excluded from backups by a VMID that a deleted guest had before'
   return [warning('exclusion-inherited', reason, {advice: 'Check that the exclusion is meant for this guest.'})]
 }
@@ -138,6 +143,7 @@ function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
       fix: () => homelab`proxmox job set ${job.id} --enable`,
     })
   }
+
   if (!isEverDue(job, facts)) {
     const reason = `the schedule "${job.schedule ?? ''}" of job ${job.id} has no future run`
     return problem('job-never-due', reason, {fix: () => homelab`proxmox job set ${job.id} --schedule 02:00`})
@@ -168,6 +174,7 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
   const storage = storageNamed(facts, job.storage)
   if (storage === undefined) {
     if (!facts.seesAllStorages) return warning('not-checked', `storage ${job.storage} is not visible to this login`)
+
     const other = safeStorage(guestsOfJob(job, facts.guests), facts)
     return unusable(
       'does not exist',
@@ -179,10 +186,13 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
   if (!enabled && !isAsleep(job, facts)) {
     return unusable('is disabled', () => homelab`proxmox storage enable ${job.storage}`)
   }
+
   if (!content.includes('backup')) {
     return unusable('does not accept backups', () => homelab`proxmox storage set ${job.storage} --add-content backup`)
   }
+
   if (nodes === undefined || nodes.includes(guest.node)) return undefined
+
   const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(
     (node) => !nodes.includes(node),
   )

@@ -34,6 +34,7 @@ export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
   if (guest === '' || rest.length > 0) {
     return fail('usage', `cannot ignore "${text}"`, {hint: `Write ${code} or ${code}:GUEST`, details})
   }
+
   return ok(guest === undefined ? {code} : {code, guest})
 }
 

@@ -70,10 +70,12 @@ function damageFault(newest: InspectedBackup, older: readonly Backup[], facts: A
   if (verified === false) {
     return problem('backup-damaged', `the newest backup on ${storage} failed verification`, remedy)
   }
+
   if (unreadable !== undefined && !hasOtherKey(newest, facts)) {
     if (!DAMAGE.test(unreadable.message)) {
       return warning('not-checked', unreadable.message.replace(newest.volume, `on ${storage}`))
     }
+
     return problem('backup-damaged', `the newest backup on ${storage} is damaged: ${unreadable.message}`, remedy)
   }
 
@@ -87,14 +89,17 @@ function damageFault(newest: InspectedBackup, older: readonly Backup[], facts: A
 
 function verificationFault(storage: string, backups: readonly Backup[], facts: AuditFacts): Fault | undefined {
   if (storageNamed(facts, storage)?.type !== 'pbs' || backups.some(({detailsHidden}) => detailsHidden)) return undefined
+
   const lastVerified = backups.findIndex(({verified}) => verified !== undefined)
   const waiting = lastVerified === -1 ? backups.at(-1) : backups[lastVerified - 1]
   if (waiting === undefined) return undefined
+
   const hasVerified = facts.backups.some((backup) => backup.storage === storage && backup.verified !== undefined)
   const waitedMs = facts.nowMs - timeOf(waiting)
   // With a short retention, no backup gets old. The task history then shows how long backups have been made.
   const isNever = waitedMs > FIRST_VERIFICATION_MS || (waitedMs > DAY_MS && hasOldRuns(facts))
   if (hasVerified ? waitedMs <= NEXT_VERIFICATION_MS : !isNever) return undefined
+
   const reason = `${storage} does not verify its backups, so damage would go unnoticed`
   return warning('not-verified', reason, {advice: 'Add a verify job to the datastore in Proxmox Backup Server.'})
 }
@@ -107,12 +112,14 @@ function hasOldRuns({nodes, nowMs}: AuditFacts): boolean {
 function sizeFault({format, sizeBytes, storage, volume}: Backup, older: readonly Backup[]): Fault | undefined {
   // For a VM, a backup server lists the size of the disks, whatever they contain.
   if (sizeBytes === undefined || format === 'pbs-vm') return undefined
+
   const sizes = older
     .filter((backup) => backup.format === format)
     .slice(0, SIZE_SAMPLES)
     .map((backup) => backup.sizeBytes ?? 0)
   const usual = sizes.sort((a, b) => a - b)[Math.floor(sizes.length / 2)] ?? 0
   if (sizeBytes >= usual / 2) return undefined
+
   const reason = `the newest backup on ${storage} has ${formatSize(sizeBytes)} instead of the usual ${formatSize(usual)}`
   const advice = prose`Unless you deleted data on purpose, protect an older backup, and run "${homelab`proxmox backup test`}".`
   return (sizeBytes < usual / 10 ? problem : warning)('backup-shrank', reason, {advice, volume})
@@ -121,6 +128,7 @@ function sizeFault({format, sizeBytes, storage, volume}: Backup, older: readonly
 /** Only the compression format has a checksum of the data. An uncompressed archive restores a flipped bit without an error. */
 function checksumFault({storage, volume}: Backup, {guest}: GuestFacts, facts: AuditFacts): Fault | undefined {
   if (!/\.(?:tar|vma)$/.test(volume)) return undefined
+
   const job = workingJobs(guest, facts).find(
     (candidate) => candidate.storage === storage && (candidate.compress ?? '0') === '0',
   )
@@ -133,6 +141,7 @@ function checksumFault({storage, volume}: Backup, {guest}: GuestFacts, facts: Au
 function futureFault({guest}: GuestFacts, {backups, nowMs}: AuditFacts): Fault | undefined {
   const newest = backups.find(({type, vmid}) => vmid === guest.vmid && type === guest.type)
   if (newest === undefined || !isInFuture(timeOf(newest), nowMs)) return undefined
+
   const reason = `a backup on ${newest.storage} is dated in the future, so its age is unknown`
   return warning('not-checked', reason, {advice: 'Check the clocks and time zones of the nodes.'})
 }

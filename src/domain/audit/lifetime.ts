@@ -35,6 +35,7 @@ export function lifetimeOf(guest: Guest, config: GuestConfig | undefined, {nodes
 export function madeElsewhere({nodes}: ClusterFacts): (backup: Backup) => boolean {
   const histories = [...nodes.values()].map(({history}) => history?.tasks)
   if (histories.includes(undefined)) return () => false
+
   const knownSinceMs = Math.max(...histories.flatMap((tasks = []) => tasks.slice(-1)).map(startOf))
   const runs = histories
     .flatMap((tasks = []) => tasks.filter(({type}) => type === 'vzdump'))

@@ -28,6 +28,7 @@ function faultOf(job: BackupJob, node: string, setup: NotificationSetup | undefi
 
   if (!hasKnownMode(job)) return cannotTell(`job ${job.id} has the unknown notification mode "${job.notificationMode}"`)
   if (setup === undefined) return undefined
+
   const reports = reportsFailures(job, node, setup)
   if (reports === 'unknown') return cannotTell('a notification matcher has an unknown condition')
   if (reports) return undefined
@@ -37,6 +38,7 @@ function faultOf(job: BackupJob, node: string, setup: NotificationSetup | undefi
   if (job.notificationMode === notificationMode || (hasSystem && !usesLegacyMail(job))) {
     return warning('no-notification', 'a failed backup would send no notification', {advice: ROUTE_ERRORS})
   }
+
   const remedy = remedyOr('Add your email address to the job.')
   return warning('no-notification', `job ${job.id} sends its notifications by email, but has no recipient`, remedy)
 }

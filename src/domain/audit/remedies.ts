@@ -14,6 +14,7 @@ export function dependsOnNode(name: string, node: string, facts: AuditFacts): bo
   const storage = storageNamed(facts, name)
   if (storage === undefined) return false
   if (!storage.shared || facts.servers.get(name)?.node === node) return true
+
   const server = String(storage.options['server'] ?? '')
   return ['localhost', '127.0.0.1', facts.nodes.get(node)?.address].includes(server) || server.split('.')[0] === node
 }
@@ -24,6 +25,7 @@ export function safeStorage(guests: readonly Guest[], facts: AuditFacts): string
     const {totalBytes = 0, usedBytes = 0} = facts.usage.find((usage) => usage.storage === storage) ?? {}
     return totalBytes - usedBytes
   }
+
   const candidates = facts.storages.filter(({storage}) => guests.every((guest) => isSafe(storage, guest, facts)))
   candidates.sort((a, b) => Number(b.type === 'pbs') - Number(a.type === 'pbs') || freeBytes(b) - freeBytes(a))
   return candidates[0]?.storage
@@ -50,6 +52,7 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
         'Give the node a storage on another machine, such as a NAS or a Proxmox Backup Server, and create a job for it.',
     }
   }
+
   // A job for all guests also covers those that are created later.
   const isAll = (guests: readonly string[]) =>
     facts.seesAllGuests && guests.length === facts.guests.filter(({template}) => !template).length

@@ -113,12 +113,14 @@ function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | und
   if (facts.nodes.get(guest.node)?.isOnline !== true) {
     return [...tooOld, warning('node-offline', `node ${guest.node} is offline or does not answer`)]
   }
+
   const unread = failure === undefined ? [] : [warning('not-checked', failure.message)]
   // For a guest in a job, the rules report the storage of that job.
   const skipped = facts.unlisted.find(({isSkipped, node}) => isSkipped && node === guest.node)
   if (skipped !== undefined && enabledJobs(guest, facts).length === 0) {
     unread.push(warning('not-checked', `the backups were not listed: ${skipped.reason}`))
   }
+
   return [...tooOld, ...unread, ...RULES.flatMap((rule) => rule(subject, facts))]
 }
 

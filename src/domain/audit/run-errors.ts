@@ -20,6 +20,7 @@ export function withRunErrors(fault: Fault, run: BackupTask, vmid: number): Faul
   if (state === 'done') return quoting(fault, run, taskErrors(run))
   if (error === undefined) return quoting(fault, run, [...errorLines, ...taskErrors(run)])
   if (cause === undefined) return quoting(fault, run, [...errorLines, error])
+
   const advised = TMPDIR_DENIED.test(cause) ? {...fault, advice: `${TMPDIR_ADVICE}.`} : fault
   // When a compressor fails, a VM reports a broken pipe, and a container an exit code. That is still one cause.
   return quoting(advised, run, [cause, ...errorLines, error], [cause])
@@ -29,11 +30,13 @@ export function withRunErrors(fault: Fault, run: BackupTask, vmid: number): Faul
 export function finishedBackupFaults(run: BackupTask, vmid: number): Fault[] {
   const {errorLines = [], isUnfrozen, state} = run.log?.guests.get(vmid) ?? {}
   if (state !== 'done') return []
+
   const faults: Fault[] = []
   const errors = errorLines.filter((line) => !FREEZE_FAILURE.test(line))
   if (errors.length > 0) {
     faults.push(quoting(warning('backup-had-errors', 'the last backup finished, but logged errors'), run, errors))
   }
+
   if (isUnfrozen) {
     const reason = 'the guest agent did not freeze the file systems, so the backup is like a disk after a power cut'
     const fault = warning('not-frozen', reason, {advice: 'Install and start the QEMU guest agent in the VM.'})

@@ -37,6 +37,7 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {backups, guest} = subject
   const jobs = workingJobs(guest, facts)
   if (jobs.length === 0) return []
+
   const history = facts.nodes.get(guest.node)?.history
   if (history === undefined) {
     const overdue = compact(jobs.map((job) => overdueWithoutHistory(job, subject, facts)))
@@ -72,6 +73,7 @@ function overdueWithoutHistory(job: AuditedJob, {backups}: GuestFacts, {nowMs}: 
   const newest = backups.find(({storage}) => storage === job.storage)
   const dueMs = newest && nextDue(job, timeOf(newest) + DAY_MS / 2, 'UTC')
   if (dueMs === undefined || nowMs < dueMs + DAY_MS) return undefined
+
   const reason = `job ${job.id} has made no current backup on ${job.storage}`
   return {...problem('backup-missing', reason, {fix: backUpNow(job.storage)}), job: job.id}
 }
@@ -80,11 +82,14 @@ function overdueWithoutHistory(job: AuditedJob, {backups}: GuestFacts, {nowMs}: 
 export function ageFaults(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number): Fault[] {
   const newest = newestGood(subject)
   if (newest !== undefined && facts.nowMs - timeOf(newest) <= maxAgeMs) return []
+
   const savedMs = savedBeforeSleep(subject, facts)
   if (facts.nowMs - savedMs <= maxAgeMs) return []
+
   // A newer backup may be on a storage that could not be listed.
   const offline = compact(facts.storages.map(({storage}) => offlineStorage(storage, subject.guest, facts)))
   if (offline.length > 0 && savedMs === 0) return offline
+
   const fix = newest && backUpNow(newest.storage)
   return [problem('backup-too-old', `no backup from the last ${formatDuration(maxAgeMs / 1000)} was found`, {fix})]
 }
@@ -102,10 +107,13 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
 
   const failed = run && failedBackup(context, run, facts)
   if (failed?.severity === 'problem') return [failed]
+
   const unseen = unseenBackups(context, facts)
   if (unseen !== undefined && !hasLoggedRun(context)) return [unseen]
+
   const overdue = overdueBackup(context, facts)
   if (overdue?.severity === 'problem') return [overdue]
+
   const fault = unseen ?? overdue ?? failed
   if (fault !== undefined) return [fault]
   return run === undefined ? [] : finishedBackupFaults(run, subject.guest.vmid)
@@ -118,6 +126,7 @@ function failedBackup(
 ): Fault | undefined {
   const {config, guest} = subject
   if (run.state !== 'failed' || startOf(run) < lifetimeOf(guest, config, facts).createdMs) return undefined
+
   const isGuestError = run.exitStatus === 'job errors'
   if (run.log === undefined && isGuestError) {
     const reason = `the last run of job ${job.id} had errors, and its log cannot be read`
@@ -126,6 +135,7 @@ function failedBackup(
 
   const outcome = run.log?.guests.get(guest.vmid)
   if (isGuestError && outcome?.state !== 'failed') return undefined
+
   const quoted = (fault: Fault) => withRunErrors(fault, run, guest.vmid)
   if (outcome?.state === 'done') return quoted(warning('run-failed', `job ${job.id} failed after this backup`))
 
@@ -136,6 +146,7 @@ function failedBackup(
   if (backupMs >= startOf(run)) {
     return quoted(warning('backup-failed', `a current backup exists, but ${reason}`, remedy))
   }
+
   const fix = failedStorage(run) === undefined ? backUpNow(job.storage) : undefined
   return quoted(problem('backup-failed', reason, {fix, ...remedy}))
 }
@@ -155,6 +166,7 @@ function unseenBackups(context: JobOfGuest, facts: AuditFacts): Fault | undefine
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {
   const unlisted = listingFailure(name, guest.node, facts)
   if (unlisted === undefined) return undefined
+
   const code = unlisted.isDenied || unlisted.isSkipped ? 'not-checked' : 'storage-offline'
   return warning(code, `the backups on ${name} cannot be listed: ${unlisted.reason}`)
 }
@@ -184,15 +196,18 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   }
 
   if (isCurrent) return undefined
+
   const wasDueSinceArrival = isOverdue(context, lifetimeOf(guest, config, facts).arrivedMs, facts)
   if (!wasDueSinceArrival) return pending
   if (run === undefined) {
     // Proxmox VE does not record when a job was created, so only a recent backup elsewhere makes this harmless.
     if (backupMs === 0 && elsewhere !== undefined && !isOverdue(context, timeOf(elsewhere), facts)) return pending
+
     const remedy = {advice: 'If the job is not new, check that the node is on at the scheduled time.', fix}
     if (backupMs === 0) {
       return problem('backup-missing', `job ${job.id} has made no backup on ${job.storage} yet`, remedy)
     }
+
     const reason = `no run of job ${job.id} is on record, and ${job.storage} has no current backup`
     return problem('run-missed', reason, remedy)
   }
@@ -225,6 +240,7 @@ function isOverdue({history: {timeZone}, job, run}: JobOfGuest, sinceMs: number,
   const dueMs = nextDue(job, sinceMs, timeZone) ?? 0
   if (nowMs < dueMs + GRACE_MS) return false
   if (run === undefined || wasDue(job, run, timeZone)) return true
+
   // The last run does not fit the schedule, which may have been set only after `dueMs`. So allow one whole interval.
   const intervalMs = (nextDue(job, dueMs, timeZone) ?? dueMs) - dueMs
   return sinceMs + intervalMs + GRACE_MS <= nowMs
@@ -260,6 +276,7 @@ function unlock({type}: Guest): Pick<Fault, 'advice' | 'fix'> {
   if (type === 'lxc') {
     return {advice: prose`Run "${runOn('node')`pct unlock VMID`}" on the container's node.`, fix: undefined}
   }
+
   return {
     advice: prose`The fix needs a password login as root@pam. Otherwise, run "${runOn('node')`qm unlock VMID`}" on the VM's node.`,
     fix: (guests) => homelab`proxmox vm unlock ${guests}`,

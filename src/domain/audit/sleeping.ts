@@ -9,6 +9,7 @@ import {lifetimeOf} from './lifetime.js'
 /** True if the job's storage is disabled, but a hook script or a successful last run suggests that it wakes up. */
 export function isAsleep(job: AuditedJob, facts: Pick<ClusterFacts, 'nodes' | 'storages'>): boolean {
   if (storageNamed(facts, job.storage)?.enabled !== false) return false
+
   const outcomes = lastRunsOf(job, facts).flatMap(({log}) => [...(log?.guests.values() ?? [])])
   return job.hasHook === true || outcomes.some(({state}) => state === 'done')
 }

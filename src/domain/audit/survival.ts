@@ -36,6 +36,7 @@ export function lacksKeyOf(
 ): boolean {
   if (encrypted !== true) return false
   if (options['encryption-key'] === undefined) return true
+
   const [current, used] = [String(options['encryption-key']).toLowerCase(), keyFingerprint.toLowerCase()]
   // A fingerprint can be shortened, or be just `1`.
   return FINGERPRINT.test(current) && FINGERPRINT.test(used) && !current.startsWith(used) && !used.startsWith(current)
@@ -60,6 +61,7 @@ function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | und
   const path = String(options['path'] ?? '')
   const isGuarded = !/^(?:0|no|off|false)$/.test(String(options['is_mountpoint'] ?? 0))
   if (type !== 'dir' || isGuarded || path.startsWith('/var/')) return undefined
+
   const sizeOf = (storage: string) =>
     facts.usage.find((usage) => usage.storage === storage && usage.node === node)?.totalBytes
   const size = sizeOf(name) ?? 0
@@ -78,15 +80,18 @@ function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | und
 function locationFaults(storages: readonly string[], subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {guest} = subject
   if (storages.length === 0) return []
+
   const underlying = storages.map((storage) => cephMountOf(storage, facts)?.storage ?? storage)
   if (!underlying.every((storage) => dependsOnNode(storage, guest.node, facts))) {
     return sameStorageFaults(storages, subject, facts)
   }
+
   const names = storages.join(' and ')
   const remedy = scheduleBackups(guest, facts)
   if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid)) {
     return [problem('stored-in-itself', `runs the server of ${names}, which holds its only backups`, remedy)]
   }
+
   return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
 }
 
@@ -94,8 +99,10 @@ function locationFaults(storages: readonly string[], subject: GuestFacts, facts:
 function serversOf(name: string, facts: AuditFacts): string[] {
   const {options = {}, storage = name, type} = cephMountOf(name, facts) ?? storageNamed(facts, name) ?? {}
   if (type !== 'rbd' && type !== 'cephfs') return [String(options['server'] ?? options['portal'] ?? storage)]
+
   const monitors = String(options['monhost'] ?? '').match(/[^\s,;]+/g)
   if (monitors === null) return [OWN_CEPH]
+
   const nodeAddresses = new Set([...facts.nodes.values()].map(({address}) => address))
   return monitors.map(withoutPort).map((host) => (nodeAddresses.has(host) ? OWN_CEPH : host))
 }
@@ -119,7 +126,9 @@ function sameStorageFaults(storages: readonly string[], {config = {}, guest}: Gu
     const servers = serversOf(name, facts)
     return storages.every((storage) => serversOf(storage, facts).some((server) => servers.includes(server)))
   }
+
   if (!savedDisks(guest.type, config).some(({storage}) => storage !== undefined && holdsAllBackups(storage))) return []
+
   const reason = `backed up only to ${storages.join(' and ')}, whose server also holds the original disks`
   const advice =
     'Add a job that writes to another machine. If the server already copies its backups elsewhere, ignore this finding.'
@@ -139,6 +148,7 @@ function keyFaults(name: string, subject: GuestFacts, facts: AuditFacts): Fault[
       problem('key-mismatch', `the newest backup on ${name} needs ${lacksKey}`, {advice, fix: backUpNow(name)}),
     )
   }
+
   if (firstLocked > 0) faults.push(warning('key-mismatch', `older backups on ${name} need ${lacksKey}`, {advice}))
   if (options['encryption-key'] !== undefined && options['master-pubkey'] === undefined) {
     faults.push(
@@ -159,9 +169,11 @@ function spaceFault(name: string, {backups, guest}: GuestFacts, facts: AuditFact
   const usage = facts.usage.find(({node, storage}) => storage === name && node === guest.node)
   const {shared, totalBytes = 0, type, usedBytes = 0} = usage ?? {}
   if (totalBytes === 0) return undefined
+
   // vzdump prunes after it has written the new archive. A backup server stores only what has changed.
   const neededBytes = type === 'pbs' ? 0 : (backups.find(({storage}) => storage === name)?.sizeBytes ?? 0)
   if (usedBytes < totalBytes * NEARLY_FULL && usedBytes + neededBytes <= totalBytes) return undefined
+
   const reason = `storage ${shared ? name : `${name} on ${guest.node}`} is ${Math.floor((100 * usedBytes) / totalBytes)}% full, so the next backup may not fit`
   return warning('storage-nearly-full', reason, {advice: 'Free some space, or keep fewer backups.'})
 }

@@ -25,6 +25,7 @@ export function lastTestOf(
 ): LastTest | undefined {
   const last = currentTest(tests.filter((test) => isOwn(test, subject, facts)))
   if (last?.backup === undefined || last.result === 'skipped') return undefined
+
   const {backup, reason, result, testedAt} = last
   const ageSeconds = Math.max(0, Math.round((facts.nowMs - Date.parse(testedAt)) / 1000))
   return {result, reason, testedAt, ageSeconds, backup: {time: backup.time, volume: backup.volume}}
@@ -48,6 +49,7 @@ function unitFaults(test: RecordedTest | undefined): Fault[] {
 
 function failedTestFaults(test: RecordedTest | undefined): Fault[] {
   if (test?.result !== 'failed' || test.backup === undefined) return []
+
   const advice = repairAdvice(parseBackupVolume(test.backup.volume)?.server === true)
   const reason = isFailedRestore(test)
     ? `${test.reason}; no later backup has passed a test`
@@ -65,6 +67,7 @@ function isOwn(test: RecordedTest, {backups, config, foreign, guest}: GuestFacts
   if (backup === undefined || test.vmid !== guest.vmid || test.type !== guest.type) return false
   if (foreign.some(({volume}) => volume === backup.volume)) return false
   if (backups.some(({volume}) => volume === backup.volume)) return true
+
   // The backup has been pruned, so only its time and the guest's name identify its owner.
   const {createdMs, deletedMs} = lifetimeOf(guest, config, facts)
   return test.name === guest.name && timeOf(backup) >= Math.max(createdMs, deletedMs)

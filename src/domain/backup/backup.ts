@@ -57,10 +57,12 @@ interface BackupName {
 export function parseBackupVolume(volume: string): BackupName | undefined {
   const [, storage, rest] = /^([A-Za-z][\w.-]*):backup\/(\S+)$/.exec(volume) ?? []
   if (storage === undefined || rest === undefined) return undefined
+
   const server = /^(vm|ct)\/(\d+)\/\d{4}-\d\d-\d\dT[\d:]+Z$/.exec(rest)
   if (server !== null) {
     return {storage, type: server[1] === 'vm' ? 'qemu' : 'lxc', vmid: Number(server[2]), server: true}
   }
+
   const file = /^vzdump-(qemu|lxc|openvz)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\./.exec(rest)
   if (file === null) return {storage, server: false}
   return {storage, type: file[1] === 'qemu' ? 'qemu' : 'lxc', vmid: Number(file[2]), server: false}
@@ -102,6 +104,7 @@ type BackupAddress = BackupReference | {readonly volume: string}
 export function parseBackupAddress(text: string): Result<BackupAddress, Failure> {
   if (parseBackupVolume(text) !== undefined) return ok({volume: text})
   if (isGuestAlone(text)) return ok({guest: text, which: 'latest'})
+
   const [, guest, which] = /^([^\s:/@]+)@(.+)$/.exec(text) ?? []
   if (guest !== undefined && which !== undefined && isMoment(which)) return ok({guest, which})
   return fail('usage', `invalid backup "${text}"`, {
@@ -192,6 +195,7 @@ export function ownerLabel({
 }: Pick<Backup, 'guest' | 'type' | 'uploaded' | 'vmid'>): string {
   if (uploaded) return `an uploaded ${guestNoun(type)}`
   if (vmid === undefined) return 'an unknown guest'
+
   const numbered = `${guestNoun(type)} ${vmid}`
   return guest === undefined ? numbered : `${guest} (${numbered})`
 }

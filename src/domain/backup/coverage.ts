@@ -21,6 +21,7 @@ export function excludedDisks(type: GuestType, config: Readonly<Record<string, u
       const {kind, volume, options} = readDisk(type, key, String(value))
       if (kind === 'bind') return [{key, volume, reason: 'bind mount'}]
       if (kind === 'mount') return isTrueWord(options['backup']) ? [] : [{key, volume, reason: 'not asked for'}]
+
       // The root file system of a container is always backed up.
       const saved = kind === 'disk' || kind === 'efi' || kind === 'tpm'
       return saved && isFalseWord(options['backup']) ? [{key, volume, reason: 'backup=0'}] : []
@@ -61,6 +62,7 @@ export function diskControllers(
 ): string[] {
   return Object.keys(config).filter((key) => {
     if (!/^hostpci\d+$/.test(key)) return false
+
     const parts = parsePropertyString(String(config[key]), {defaultKey: 'host'})
     // A PCI address without a function number means all functions of the device.
     const ids = parts.get('host')?.split(';') ?? mappings.find(({id}) => id === parts.get('mapping'))?.paths ?? []

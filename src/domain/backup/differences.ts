@@ -67,6 +67,7 @@ function canonical(type: GuestType, key: string, value: string | undefined): str
   if (value === undefined || key === 'env' || key.startsWith('lxc.')) return value
   if (isSecretKey(key)) return 'set'
   if (!isDiskKey(type, key)) return JSON.stringify([...parsePropertyString(value.trim())].sort())
+
   const {kind, mountPath, options, storage, volume} = readDisk(type, key, value)
   const source = storage === undefined || kind === 'cdrom' || volume.includes(':iso/') ? volume : kind
   return JSON.stringify([source, mountPath, Object.entries(options).sort()])

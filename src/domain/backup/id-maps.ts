@@ -7,6 +7,7 @@
 export function ungrantedRanges(idmap: string, kind: 'g' | 'u', file: string): string[] {
   const grants = rangesIn(file, /^(?:root|0):(\d+):(\d+)\s*$/gm).sort((a, b) => a.first - b.first)
   if (grants.length === 0) return []
+
   const isGranted = ({count, first}: Range): boolean => {
     let next = first
     for (const grant of grants) if (grant.first <= next) next = Math.max(next, grant.first + grant.count)

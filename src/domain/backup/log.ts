@@ -57,6 +57,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
     if (COMPLAINT.test(line)) complaint ??= line.replace(/^(?:INFO|ERROR): /, '').trim()
     if (/^INFO: trying to get global lock - waiting/.test(line)) waiting = true
     else if (/^INFO: got global lock|^INFO: starting new backup job/.test(line)) waiting = false
+
     const started = /^INFO: Starting Backup of VM (\d+)/.exec(line)
     if (started !== null) {
       complaint = undefined
@@ -70,6 +71,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
       const entry = guests.get(Number(failed[1])) ?? {state: 'failed', complete: false}
       Object.assign(entry, {state: 'failed', error: (failed[2] ?? '').trim()})
       if (complaint !== undefined && /exit code \d+$|Broken pipe$/.test(line.trim())) entry.cause = complaint
+
       guests.set(Number(failed[1]), entry)
       current = undefined
       continue
@@ -79,6 +81,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
     if (finished !== null) {
       const entry = guests.get(Number(finished[1]))
       if (entry !== undefined) Object.assign(entry, {state: 'done', complete: true})
+
       current = undefined
       continue
     }
@@ -118,6 +121,7 @@ function readDetail(entry: Entry, line: string): void {
   // vzdump logs this line once the archive has its final name.
   if (/^INFO: archive file size: /.test(line)) entry.complete = true
   if (FREEZE_FAILURE.test(line)) entry.isUnfrozen = true
+
   const percent = /^INFO:\s+(\d{1,3})%/.exec(line)?.[1]
   if (percent !== undefined) entry.fraction = Math.min(1, Number(percent) / 100)
 }

@@ -114,12 +114,15 @@ export function planRestore(
     ),
   ).andThrough(() => checkNoRawLxcKey(type, Object.keys(request.options)))
   if (given.isErr()) return err(given.error)
+
   const options = Object.fromEntries(given.value)
   const disks = disksOf(type, saved)
   const placed = type === 'qemu' ? vmDisks(disks, request) : containerDisks(saved, disks, request)
   if (placed.isErr()) return err(placed.error)
+
   const nics = nicsOf(type, saved, request)
   if (nics.isErr()) return err(nics.error)
+
   const name = request.name ?? saved.values[type === 'qemu' ? 'name' : 'hostname']
   const copy = request.kind === 'copy'
   const parameters = {
@@ -262,12 +265,14 @@ function containerDisks(
     if (kind === 'bind' || on === undefined) {
       if (keepMounts) parameters[key] = values[key] ?? ''
       else leftOut.push({key, source: volume, ...(mountPath !== undefined && {path: mountPath})})
+
       continue
     }
 
     const target = targetOf(on, storage)
     const sizeBytes = disk.sizeBytes === 0 ? unlimitedSize?.(target) : disk.sizeBytes
     if (sizeBytes === undefined) return err(unknownSize(key, volume))
+
     const parts = parsePropertyString(values[key] ?? '', {defaultKey: 'volume'})
     const rest = [...parts].filter(([name]) => name !== 'volume' && name !== 'size')
     // The server rounds down to MiB, and ten decimals express every number of MiB exactly.
@@ -313,11 +318,13 @@ function nicsOf(
       // Proxmox VE refuses an MTU above the bridge's. A NIC without an MTU inherits the bridge's.
       if (Number(parts.get('mtu')) > STANDARD_MTU) parts.delete('mtu')
       if (mapped !== undefined) parameters[key] = formatPropertyString(new Map([...parts, ['bridge', mapped]]))
+
       continue
     }
 
     const nic = parseNetSpec(values[key] ?? '', type)
     if (nic.isErr()) return err(nic.error)
+
     const changed = new Map(nic.value)
     // The server generates a new address.
     if (kind === 'copy') changed.delete(type === 'qemu' ? 'macaddr' : 'hwaddr')

@@ -66,6 +66,7 @@ function decideGroup<T extends Retained>(
   clock: (epochSeconds: number) => ZonedTime,
 ): Map<T, Omit<RetentionDecision<T>, 'item'>> {
   if (keepsAll(keep)) return new Map(group.map((item) => [item, {mark: 'keep'}]))
+
   const newestFirst = [...group]
     .sort((a, b) => b.time - a.time)
     .map((item) => ({item, time: item.time, shown: clock(item.time)}))
@@ -73,6 +74,7 @@ function decideGroup<T extends Retained>(
   for (const rule of KEEP_RULES) {
     const desired = keep[rule] ?? 0
     if (desired === 0) continue
+
     const covered = new Set(
       newestFirst.flatMap((backup) => (decided.get(backup.item)?.mark === 'keep' ? [periodOf(rule, backup)] : [])),
     )

@@ -30,6 +30,7 @@ export function asSavedValues(config: Readonly<Record<string, unknown>>): Values
 export function passedThroughDisks(values: Values): Values {
   const entries = Object.entries(values).filter(([key, value]) => {
     if (!isDiskKey('qemu', key) || key.startsWith('unused')) return false
+
     const {options, volume} = readDisk('qemu', key, value)
     return volume.startsWith('/') && options['backup'] === false
   })
@@ -59,6 +60,7 @@ export function rootSettings(type: GuestType, values: Values): string[] {
 export function rootDeletions(type: GuestType, values: Values, unwanted: readonly string[]): string[] {
   const present = unwanted.filter((key) => Object.hasOwn(values, key))
   if (type === 'lxc') return present.filter((key) => /^(?:hookscript|dev\d+)$/.test(key))
+
   const rootOnly = new Set(rootOnlyOptions(values).map(({key}) => key))
   return present.filter((key) => rootOnly.has(key) && !isDiskKey(type, key))
 }
@@ -93,6 +95,7 @@ export function riskySettings(type: GuestType, values: Values): string[] {
 /** Returns the folder or device of the node that a mount point of a container uses. */
 export function hostPath(key: string, value: string): string | undefined {
   if (!/^(?:rootfs|mp\d+)$/.test(key)) return undefined
+
   const {volume} = readDisk('lxc', key, value)
   return volume.startsWith('/') ? volume : undefined
 }

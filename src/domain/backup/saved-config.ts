@@ -18,11 +18,13 @@ export function parseSavedConfig(text: string): SavedConfig {
     if (/^\[.*\]\s*$/.test(line)) break
     if (line.startsWith('#')) {
       if (!/^#(?:qmdump|vzdump)#/.test(line)) notes.push(unescapeNote(line.slice(1)))
+
       continue
     }
 
     const key = /^([A-Za-z][\w.-]*):/.exec(line)?.[1]
     if (key === undefined) continue
+
     const value = line.slice(key.length + 1).trim()
     // LXC options may repeat.
     values[key] = key.startsWith('lxc.') && values[key] !== undefined ? `${values[key]}\n${value}` : value

@@ -19,6 +19,7 @@ export function mayHang({options, shared, type}: StorageDefinition): boolean {
   if (type === 'pbs') return false
   if (shared) return true
   if (type !== 'dir' && type !== 'btrfs') return !['lvm', 'lvmthin', 'zfspool'].includes(type)
+
   const isMountPoint = !/^(?:0|no|off|false)$/i.test(String(options['is_mountpoint'] ?? 0))
   return isMountPoint || /^\/+mnt(?:\/|$)/.test(String(options['path']))
 }

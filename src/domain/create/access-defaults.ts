@@ -41,6 +41,7 @@ function hasKey(config: Config): boolean {
 /** The default key for a VM with this user data, which may replace the key, or set up a login itself. */
 export function keyWithUserData(key: DefaultKey, userData: UserData | undefined): DefaultKey {
   if (userData?.format === 'other') return 'declined'
+
   const setsLogin = /authorized.keys|ssh.import.id|passw/.test(userData?.content.reveal() ?? '')
   return key === 'missing' && setsLogin ? 'declined' : key
 }

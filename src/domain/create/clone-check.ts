@@ -169,6 +169,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
   if (!away) return undefined
   // A container's disks may be copied to shared storage during the clone; a VM's must already be on shared storage.
   if (source.type === 'lxc' && storage !== undefined) return undefined
+
   const local = parseDisks(source, config).find(
     (disk) => disk.storage !== undefined && !seen(source.node, disk.storage)?.shared,
   )

@@ -29,6 +29,7 @@ export function migrationRoute(clone: RemoteClone, resources: ClusterResources):
   if (cloneObstacle({source, config, target, linked: false, ...defined({storage})}, resources) === undefined) {
     return undefined
   }
+
   const usable = resources.storages.filter((entry) => entry.available && holdsDisksOf(entry, source.type))
   const onSource = usable.filter(({node}) => node === source.node)
   const onTarget = usable.filter(({node}) => node === target)
@@ -37,6 +38,7 @@ export function migrationRoute(clone: RemoteClone, resources: ClusterResources):
   const inherited = disks.filter(({kind}) => kind !== 'cdrom').map((disk) => disk.storage)
   const wanted = storage === undefined ? inherited : [storage]
   if (![...inherited, ...wanted].some(isLocal)) return undefined
+
   const image = disks.find((disk) => disk.kind === 'cdrom' && isLocal(disk.storage))
   if (image !== undefined) return `${image.key} of the template uses a file on local storage ${image.storage}`
 

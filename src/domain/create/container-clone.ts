@@ -35,8 +35,10 @@ export function checkContainerClone({password, setup}: ContainerChanges): Result
   if (rootDisk !== undefined) {
     return wrong('rootfs', 'the root disk comes from the template; to grow it, use --disk-size')
   }
+
   if (privileged !== undefined) return wrong('privileged', 'this depends on the files of the template')
   if (netless === true) return wrong('no-net', 'the NICs come from the template')
+
   const inside = 'the accounts come from the template'
   if (password !== undefined) return wrong('password-stdin', inside)
   return sshKeys === undefined ? ok(undefined) : wrong('ssh-key', inside)
@@ -55,6 +57,7 @@ export function containerCloneOptions(
   const {mounts} = setup
   const nics = changedNics({creation, setup}, config)
   if (nics.isErr()) return err(nics.error)
+
   const storage = creation.storage ?? storageOf(String(config['rootfs'] ?? '').split(',')[0] ?? '') ?? ''
   const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys({...config, ...setup.options})))
   if (mountKeys.isErr()) return err(mountKeys.error)
@@ -90,6 +93,7 @@ function changedNics(
 
       const before = netOptions('lxc', String(inherited ?? `name=${freeName(names)}`))
       if (key === 'net0' || inherited === undefined) before.set('bridge', bridge ?? inheritedBridge(config))
+
       values[key] = yield* changedNic(before, net)
     }
 
@@ -112,6 +116,7 @@ function changedNic(before: NetSpec, net: NetSpec): Result<string, Failure> {
 
 function mergeFeatures({features, nesting}: ContainerSetup, config: Config): {features?: string} {
   if (features.length === 0 && nesting === undefined) return {}
+
   const own = nesting === undefined ? [] : [`nesting=${Number(nesting)}`]
   const all = new Map([
     ...parsePropertyString(String(config['features'] ?? '')),

@@ -32,6 +32,7 @@ export function copiedAddresses({config, name, overrides, type}: GuestCopy): Cop
   const copied: CopiedAddress[] = []
   for (const {addresses, net} of parseNics(type, merged)) {
     if (isTrueWord(netOptions(type, String(merged[net])).get('link_down'))) continue
+
     for (const address of addresses.filter((cidr) => inherited.has(cidr))) {
       const [flag, mode] = address.includes(':') ? ['--ip6', 'auto'] : ['--ip', 'dhcp']
       const command =

@@ -12,6 +12,7 @@ export function countUpCloudInit(spec: CloudInitSpec, offset: number): Result<Cl
     if (address === undefined) return ok(entry)
     return countUp(address, offset, [spec.gateway, spec.gateway6, ...words]).map((next) => entry.replace(address, next))
   }
+
   const countUpAll = (entries: readonly string[] = []) => Result.combine(entries.map((entry) => countUpEntry(entry)))
   return Result.combine([countUpAll(spec.ip), countUpAll(spec.ip6)]).map(([ip, ip6]) => ({
     ...spec,
@@ -37,6 +38,7 @@ export function countUpNic(nic: NetSpec, offset: number): Result<NetSpec, Failur
 function countUp(address: string, offset: number, gateways: readonly (string | undefined)[]): Result<string, Failure> {
   const first = address.includes('/') ? parseCidr(address) : undefined
   if (first === undefined || offset === 0) return ok(address)
+
   const refuse = (reason: string) =>
     fail('usage', `--count: guest ${offset + 1}, counted from ${address}, would get ${reason}`, {
       hint: 'Start at another address, or create fewer guests',
@@ -44,11 +46,14 @@ function countUp(address: string, offset: number, gateways: readonly (string | u
     })
   const next = addToIp(first, offset)
   if (!contains(first, next)) return refuse('an address outside of the subnet')
+
   const hasBroadcast = first.family === 4 && first.prefixLength < 31
   if (hasBroadcast && !contains(first, addToIp(next, 1))) return refuse('the broadcast address')
+
   const text = next.value.toString()
   if (gateways.some((gateway) => parseIp(gateway ?? '')?.value.toString() === text)) {
     return refuse(`the address of the gateway, ${text}`)
   }
+
   return ok(`${text}/${first.prefixLength}`)
 }

@@ -121,10 +121,12 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
   for (const disk of unmatched(disks, diskKeys, (spec, key) => isDisk(type, spec, key, String(config[key])))) {
     differences.push({key: 'disk', requested: diskText(disk)})
   }
+
   const netKeys = keys.filter((key) => /^net\d+$/.test(key))
   for (const net of unmatched(nets, netKeys, (spec, key) => isNic(type, spec, key, String(config[key])))) {
     differences.push({key: 'net', requested: formatPropertyString(net)})
   }
+
   return differences
 }
 
@@ -154,10 +156,12 @@ function withBootDevices(requested: string, config: Config): string {
 
 function satisfies(type: GuestType, key: string, wanted: ConfigValue, actual: ConfigValue | undefined): boolean {
   if (typeof wanted === 'boolean') return wanted === (actual ?? false)
+
   const [asked, found] = [String(wanted), String(actual ?? '')]
   if (key === 'tags') return sameConfigValue(key, asked.toLowerCase(), found.toLowerCase())
   if (key === 'description' || key === 'sshkeys') return sameConfigValue(key, asked, found)
   if (/^net\d+$/.test(key)) return actual !== undefined && includes(netOptions(type, found), netOptions(type, asked))
+
   const defaultKey = DEFAULT_KEYS[key] ?? ''
   const [properties, present] = [parsePropertyString(asked, {defaultKey}), parsePropertyString(found, {defaultKey})]
   if (isDiskKey(type, key)) {
@@ -199,9 +203,11 @@ function unmatched<T>(specs: readonly T[], keys: readonly string[], fits: (spec:
   const assign = (spec: T, tried: Set<string>): boolean =>
     keys.some((key) => {
       if (tried.has(key) || !fits(spec, key)) return false
+
       tried.add(key)
       const owner = owners.get(key)
       if (owner !== undefined && !assign(owner, tried)) return false
+
       owners.set(key, spec)
       return true
     })
@@ -210,6 +216,7 @@ function unmatched<T>(specs: readonly T[], keys: readonly string[], fits: (spec:
 
 function diskText({options, slot, source, storage}: DiskSpec): string {
   if (source.kind === 'volume') return formatPropertyString([['', source.volume], ['slot', slot], ...options])
+
   const size = source.kind === 'new' ? sizeText(source.sizeBytes) : undefined
   const place = [storage, size].filter((part) => part !== undefined).join(':')
   const from = source.kind === 'import' ? source.from : undefined

@@ -56,6 +56,7 @@ export function containerStorageNeeds({storage, ...disks}: Disks & {readonly sto
 function plannedNics({creation, setup}: Disks): NetSpec[] {
   const {net, nets, netless} = setup
   if (netless === true) return []
+
   const silent = !net.has('ip') && !net.has('ip6')
   const all = nets.length > 0 ? nets : [new Map([...net, ...(silent ? [['ip', 'dhcp'] as const] : [])])]
   const bridge = creation.bridge ?? DEFAULT_BRIDGE

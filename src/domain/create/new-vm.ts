@@ -72,6 +72,7 @@ function requestedDisks({creation, hardware, source}: StorageQuestion): DiskSpec
   if (source.kind === 'image') {
     return [{source: {kind: 'import', from: source.from}, options: usual, ...hardware.imageDisk}, ...disks]
   }
+
   if (disks.length > 0 || diskless === true) return [...disks]
   return [
     {source: {kind: 'new', sizeBytes: creation.diskBytes ?? hardwareDefaults(hardware).diskBytes}, options: usual},
@@ -119,6 +120,7 @@ export function storageNeeds(
   const needs = plannedDisks(vm).flatMap(({source, storage = vm.storage}, index): StorageNeed[] => {
     if (source.kind === 'volume') return [storageNeedFor(source.volume)]
     if (source.kind === 'new') return [{storage, content: 'images', bytes: source.sizeBytes}]
+
     const grown = vm.source.kind === 'image' && index === 0 ? vm.creation.diskBytes : undefined
     const bytes = Math.max(vm.sizes.get(source.from) ?? 0, grown ?? 0)
     return [{storage, content: 'images', bytes}, ...(source.from.startsWith('/') ? [] : [storageNeedFor(source.from)])]
@@ -155,12 +157,15 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 
   const disks = placeDisks(plannedDisks(vm), keys, osDefaults.bus, storage)
   if (disks.isErr()) return err(disks.error)
+
   add(Object.fromEntries(disks.value))
   const installers = source.kind === 'iso' ? [source.volume, hardware.drivers] : []
   for (const volume of [...installers, ...(hardware.cdroms ?? [])]) {
     if (volume === undefined) continue
+
     const slot = cdromSlot(keys)
     if (slot.isErr()) return err(slot.error)
+
     add({[slot.value]: `${volume},media=cdrom`})
   }
 
@@ -169,11 +174,13 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   if (Object.keys(cloudInit).length > 0 && !hasDrive) {
     const slot = cloudInitSlot({...withDefaults(vm), ...devices})
     if (slot.isErr()) return err(slot.error)
+
     add({[slot.value]: `${storage}:cloudinit`})
   }
 
   const placed = placeNets(plannedNics(vm), keys, {bridge: creation.bridge ?? DEFAULT_BRIDGE, model: osDefaults.nic})
   if (placed.isErr()) return err(placed.error)
+
   add(Object.fromEntries(placed.value))
 
   const first = {disk: disks.value[0]?.[0], cdrom, net: placed.value[0]?.[0]}

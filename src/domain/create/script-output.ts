@@ -44,6 +44,7 @@ export function maskScriptLine(line: string, userData: UserData): string {
 function missingProgram(line: string, userData: UserData): RegExpExecArray | null {
   const match = MISSING_PROGRAM.exec(line)
   if (match === null) return null
+
   const name = match[1]!
   const script = userData.text.reveal()
   const values = [...script.matchAll(ASSIGNED_WORDS)].flatMap((words) => words.slice(1))

@@ -40,6 +40,7 @@ export function remainingOptions(
   const isAdded = (key: string): boolean => key in config && isDevice(type, key) && !mark.devices.includes(key)
   const inherited = Object.fromEntries(Object.entries(config).filter(([key]) => !isAdded(key)))
   if (mark.bootDisk !== undefined) inherited['boot'] = `order=${mark.bootDisk}`
+
   // A container keeps a mount point that could not be allocated as a pending change.
   const isDone = (key: string): boolean => isAdded(key) && !NEW_VOLUME.test(String(config[key]))
   return optionsFor(inherited).map((options) =>
@@ -76,6 +77,7 @@ export function recreateHint({type, vmid}: GuestOnNode): Prose {
   if (type === 'lxc') {
     return prose`The script runs only once, so delete the container before you try again: ${homelab`proxmox lxc delete ${vmid} --force`}`
   }
+
   return prose`cloud-init runs only once, so delete the VM before you try again: ${homelab`proxmox vm delete ${vmid} --force`}`
 }
 
@@ -93,11 +95,13 @@ export function checkUserDataResumable(
   if (firstBoot === 'failed' && guest.type === 'lxc') {
     return refuse('its script failed', sentences(scriptLogHint(guest), recreateHint(guest)))
   }
+
   if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
   if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
   if (firstBoot !== undefined && !hasUserData) {
     return refuse('it was created with --user-data', 'Add the same --user-data')
   }
+
   return ok()
 }
 

@@ -108,6 +108,7 @@ function changedNics(
     if (firstNic !== undefined && !hasNic) {
       return fail('usage', 'the template has no NIC for --vlan, --mac or --nic-model', {hint: 'Add one: --net BRIDGE'})
     }
+
     if (hasNic && (firstNic !== undefined || bridge !== undefined)) requested.unshift(new Map([['slot', 'net0']]))
   }
 

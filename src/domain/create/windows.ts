@@ -44,6 +44,7 @@ export function lacksDrivers({cdroms = [], disks, options}: Pick<VmHardware, 'cd
 export function windowsNotes(vm: GuestOptions): string[] {
   const release = WINDOWS_RELEASES[String(vm['ostype']) as OsType]
   if (release === undefined) return []
+
   const values = Object.entries(vm).map(([key, value]) => [key, String(value)] as const)
   const disc = values.find(([, value]) => isDriverDisc(value))?.[1].split(',', 1)[0]
   const disk = values.find(([key, value]) => /^(?:scsi|virtio)\d/.test(key) && !value.includes('media=cdrom'))?.[0]

@@ -85,6 +85,7 @@ export function newSize(
   // Proxmox VE counts in KiB, and rounds up.
   const bytes = Math.ceil(requested / 1024) * 1024
   if (bytes >= oldBytes) return ok({disk, bytes})
+
   const name = guest.name ?? guest.vmid
   const smaller = `${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}`
   const add = homelab`proxmox ${topicOf(guest.type)} disk add ${name} ${smaller}`

@@ -106,6 +106,7 @@ export function parseDiskSpec(text: string, type: GuestType): Result<DiskSpec, F
   if (first === undefined || (first.key !== undefined && first.key !== 'file' && first.key !== 'volume')) {
     return fail('usage', `${what}: missing storage or size`, {hint: FORMS})
   }
+
   const own = (keys: readonly string[]): PropertyPart | undefined =>
     rest.find(({key}) => key !== undefined && keys.includes(key))
   const place = type === 'qemu' ? own(['slot', 'bus']) : undefined
@@ -126,6 +127,7 @@ function readSource(
 ): Result<Pick<DiskSpec, 'source' | 'storage'>, Failure> {
   // An absolute path is a directory or device of the node.
   if (text.startsWith('/')) return ok({source: {kind: 'volume', volume: text}})
+
   const colon = text.indexOf(':')
   const [storage, rest] = colon === -1 ? [undefined, text] : [text.slice(0, colon), text.slice(colon + 1)]
   const on = storage === undefined ? {} : {storage}
@@ -159,6 +161,7 @@ function checkSlot(
   what: string,
 ): Result<void, Failure> {
   if (slot === undefined) return ok(undefined)
+
   const [, bus = '', index = '0'] = /^([a-z]+)(\d*)$/.exec(slot) ?? []
   const slots = BUS_SLOTS[bus]
   if (slots === undefined || Number(index || '0') >= slots) {
@@ -231,6 +234,7 @@ export function withDiskOptions(
     if (option !== undefined) {
       return fail('usage', `${slot} has no option "${option}"`, {hint: 'Leave it out', details: {option}})
     }
+
     return ok(formatPropertyString(new Map([...parsePropertyString(current), ...options])))
   })
 }

@@ -97,6 +97,7 @@ export function diskOrder(a: string, b: string): number {
 export function diskAt(type: GuestType, settings: GuestSettings, key: string): GuestDisk | undefined {
   const value = settings.now[key] ?? settings.next[key]
   if (value === undefined || !isDiskKey(type, key)) return undefined
+
   const pending = pendingMark(settings, key)
   const line = readDisk(type, key, value)
   return {
@@ -116,6 +117,7 @@ export function hasStalePendingSize({next, sizeBytes, volume}: GuestDisk): boole
 export function requireDisk(guest: Guest, settings: GuestSettings, key: string): Result<GuestDisk, Failure> {
   const disk = diskAt(guest.type, settings, key)
   if (disk !== undefined) return ok(disk)
+
   const keys = disksOf(guest.type, settings).map((disk) => disk.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no disk "${key}"`, {
@@ -258,6 +260,7 @@ export function slotForReassignedDisk(
   }
 
   if (disk.unused && (desired === undefined || receiver.type === 'lxc')) return ok(freeUnused(settings))
+
   const rival = disk.mountPath === undefined ? undefined : diskMountedAt(settings, disk.mountPath)
   if (rival !== undefined) return err(mountTaken(receiver, rival, disk.mountPath ?? ''))
   return freeDiskSlot(receiver, settings, desired ?? disk.key.replace(/\d+$/, ''))
@@ -284,6 +287,7 @@ const DISK_KEY = /^(?:ide[0-3]|sata[0-5]|scsi\d+|virtio\d+)$/
 function isDisk(config: Readonly<Record<string, unknown>>, key: string): boolean {
   const value = config[key]
   if (!DISK_KEY.test(key) || typeof value !== 'string') return false
+
   const {kind, volume} = readDisk('qemu', key, value)
   return kind !== 'cdrom' && kind !== 'cloudinit' && volume !== 'none'
 }
@@ -296,6 +300,7 @@ export function bootDisk(config: Readonly<Record<string, unknown>>): string | un
   const order = /(?:^|,)order=([^,]*)/.exec(String(config['boot'] ?? ''))?.[1]?.split(';') ?? []
   const listed = [...order, String(config['bootdisk'] ?? '')].find((key) => isDisk(config, key))
   if (listed !== undefined) return listed
+
   const disks = Object.keys(config).filter((key) => isDisk(config, key))
   return disks.length === 1 ? disks[0] : undefined
 }

@@ -139,6 +139,7 @@ export function checkGateways(options: NetSpec, what: string): Result<NetSpec, F
 export function netValue(net: NetSpec, type: GuestType): string {
   const parts = [...net].filter(([name]) => name !== 'slot')
   if (type === 'lxc') return formatPropertyString(parts)
+
   const {macaddr, model = 'virtio', ...rest} = Object.fromEntries(parts)
   return formatPropertyString([macaddr === undefined ? ['', model] : [model, macaddr], ...Object.entries(rest)])
 }

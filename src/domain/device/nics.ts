@@ -97,6 +97,7 @@ export function nicsOf(type: GuestType, settings: GuestSettings): GuestNic[] {
 export function nicAt(type: GuestType, settings: GuestSettings, key: string): GuestNic | undefined {
   const value = settings.now[key] ?? settings.next[key]
   if (value === undefined || !/^net\d+$/.test(key)) return undefined
+
   const pending = pendingMark(settings, key)
   return {
     ...readNic(type, key, value),
@@ -109,6 +110,7 @@ export function nicAt(type: GuestType, settings: GuestSettings, key: string): Gu
 export function requireNic(guest: Guest, settings: GuestSettings, key: string): Result<GuestNic, Failure> {
   const nic = nicAt(guest.type, settings, key)
   if (nic !== undefined) return ok(nic)
+
   const keys = nicsOf(guest.type, settings).map((nic) => nic.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no NIC "${key}"`, {

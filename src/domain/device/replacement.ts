@@ -22,6 +22,7 @@ export function checkVolumesKept(
 ): Result<void, Failure> {
   for (const [key, value] of Object.entries(options)) {
     if (!isDiskKey(type, key) || config[key] === undefined) continue
+
     const {kind, volume} = readDisk(type, key, String(config[key]))
     // A pending mount point of a running container may not be allocated yet.
     const holdsData = kind !== 'cdrom' && kind !== 'cloudinit' && !ALLOCATION.test(volume)
@@ -46,14 +47,17 @@ export function withCurrentMacs(
   const completed = {...options}
   for (const [key, value] of Object.entries(options)) {
     if (!/^net\d+$/.test(key)) continue
+
     const mac = netOptions(type, String(config[key] ?? '')).get(macKey)
     const requested = netOptions(type, value)
     if (mac === undefined || requested.has(macKey)) continue
+
     const parts = value.split(',')
     const modelIndex = parts.findIndex((part) => part === requested.get('model'))
     // `virtio=MAC` is the stored form, so an unchanged NIC compares as equal.
     if (modelIndex === -1) parts.push(`${macKey}=${mac}`)
     else parts[modelIndex] += `=${mac}`
+
     completed[key] = parts.join(',')
   }
 

@@ -65,6 +65,7 @@ export function placeNets(
     nets.map((net) => {
       const key = net.get('slot') ?? Array.from({length: NICS}, (_, n) => `net${n}`).find((slot) => !used.has(slot))
       if (key === undefined) return fail('usage', `a VM has at most ${NICS} NICs`, {hint: 'Use fewer with --net'})
+
       used.add(key)
       return ok([key, netValue(new Map([['model', model], ['bridge', bridge], ...net]), 'qemu')] as const)
     }),
@@ -94,6 +95,7 @@ export function cloudInitSlot(config: Readonly<Record<string, unknown>>): Result
 function seesScsi(config: Readonly<Record<string, unknown>>): boolean {
   const uses = (bus: string): boolean => Object.keys(config).some((key) => new RegExp(`^${bus}\\d+$`).test(key))
   if (uses('scsi')) return true
+
   const hasVirtioDrivers = config['ostype'] === 'l26' || uses('virtio')
   return hasVirtioDrivers && String(config['scsihw']).startsWith('virtio')
 }

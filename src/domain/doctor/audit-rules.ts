@@ -19,6 +19,7 @@ export function auditFindings(
   const found = findings.flatMap(({advice, code, fix, reason, severity, subject}): Diagnosis[] => {
     if (UNKNOWN_CODES.has(code)) return [notChecked(check, failure('unexpected', reason), subject)]
     if (checkOf(code) !== check) return []
+
     // The server's error follows the colon. It is printed on its own line.
     const [message = reason, ...cause] = reason.split(': ')
     const evidence = sentences(cause.join(': '), advice) || undefined

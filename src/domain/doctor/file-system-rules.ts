@@ -114,6 +114,7 @@ function describeFreeSpace({disk, guest}: GuestFileSystems, totalBytes: number, 
 function diskToGrow({disk, guest}: GuestFileSystems, fileSystemBytes: number): string | undefined {
   if (guest.type === 'lxc') return disk?.key
   if (disk?.sizeBytes === undefined) return undefined
+
   const fillsDisk = fileSystemBytes <= disk.sizeBytes && fileSystemBytes * (1 + GROWTH) > disk.sizeBytes
   return fillsDisk ? disk.key : undefined
 }
@@ -121,6 +122,7 @@ function diskToGrow({disk, guest}: GuestFileSystems, fileSystemBytes: number): s
 /** Counts the guests that could not be read. Many VMs have no agent, so this does not count as a failed check. */
 export function unreadGuests(guests: readonly Guest[]): Diagnosis[] {
   if (guests.length === 0) return []
+
   const names = shortList(guests.map(nameOf), MAX_NAMES)
   const vmids = guests.filter(({type}) => type === 'qemu').map(({vmid}) => String(vmid))
   const retry = homelab`proxmox vm agent fsinfo ${vmids.length > MAX_NAMES ? ['--all'] : vmids}`

@@ -76,6 +76,7 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
         },
       ]
     }
+
     const share = metadataBytes === 0 ? 0 : metadataUsedBytes / metadataBytes
     if (share < ALMOST_FULL) return []
     return [
@@ -93,6 +94,7 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
 
 export function cephFindings(ceph: CephHealth | undefined, onNode: OnNode): Diagnosis[] {
   if (ceph === undefined || ceph.status === 'HEALTH_OK') return []
+
   const isBroken = ceph.status === 'HEALTH_ERR'
   return [
     {

@@ -57,6 +57,7 @@ export function nodeFindings(
         },
       ]
     }
+
     const reason = silent.get(node)
     return reason === undefined
       ? []
@@ -80,6 +81,7 @@ export function quorumFindings(
   device: QuorumDevice | undefined,
 ): Diagnosis[] {
   if (cluster === undefined) return []
+
   const subject = cluster.name
   const off = members.filter(({online}) => !online).map(({node}) => node)
   const {all, left} = keepsQuorum(members, '', votes, device)
@@ -97,6 +99,7 @@ export function quorumFindings(
       },
     ]
   }
+
   const found: Diagnosis[] = []
   if (device?.connected === false) {
     const host = device.host?.replace(/:\d+$/, '')
@@ -124,6 +127,7 @@ export function quorumFindings(
       ...wake,
     })
   }
+
   return found
 }
 
@@ -148,6 +152,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
     (a, b) => a.uncertainty - b.uncertainty || agreeing(b) - agreeing(a) || Math.abs(a.offset) - Math.abs(b.offset),
   )
   if (right === undefined) return []
+
   const evidence = clocks.map(({node, offset}) => `${node} ${offset > 0 ? '+' : ''}${offset} s`).join(', ')
   const wrong = clocks.filter((clock) => !clocksAgree(clock, right))
   if (wrong.length > 0) {
@@ -160,6 +165,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
       fix: chronyRestartCommand(node),
     }))
   }
+
   if ((Math.abs(right.offset) - right.uncertainty) * 1000 <= CLOCK_TOLERANCE_MS) return []
   // If several nodes agree, their time is taken as correct.
   return clocks.length === 1
@@ -218,6 +224,7 @@ export function versionFindings(nodes: readonly Pick<NodeDetails, 'node' | 'vers
 
   const newest = [...known].sort((a, b) => naturalOrder(b.version, a.version))[0]
   if (newest === undefined) return []
+
   const majorOf = (version: string) => Number(version.split('.', 1)[0])
   return known
     .filter(({version}) => version !== newest.version)
@@ -279,6 +286,7 @@ export function certificateFindings(
   return certificates.flatMap(({file, issuer = '', node, notAfter}): Diagnosis[] => {
     const days = Math.floor((Date.parse(notAfter ?? '') - nowMs) / DAY_MS)
     if (notAfter === undefined || days >= RENEWAL_DAYS) return []
+
     const fix = certificateFix({file, issuer, node}, onNode)
     return [
       {
@@ -333,6 +341,7 @@ export function permissionFindings(login: string, permissions: Permissions, onNo
     ...(seesVolumes(permissions) ? [] : ['Datastore.Allocate on /storage']),
   ]
   if (missing.length === 0) return []
+
   const none = Object.keys(permissions).length === 0
   // A token with privilege separation also needs the privileges of its user.
   const [user = ''] = login.split('!')

@@ -12,6 +12,7 @@ export function replicationFindings(
 ): Diagnosis[] {
   return runs.flatMap(({error, failures, id, node, syncedAt, target, vmid}): Diagnosis[] => {
     if (failures === 0 && error === undefined) return []
+
     const guest = guests.find((candidate) => candidate.vmid === vmid)
     const age = syncedAt === undefined ? 'never copied' : `last copied ${formatDuration((nowMs - syncedAt) / 1000)} ago`
     return [

@@ -47,6 +47,7 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
             },
           ]
     }
+
     return [
       ...problem(away, {
         code: 'storage-offline',

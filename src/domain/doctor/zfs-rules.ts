@@ -60,10 +60,12 @@ export function fullPools(pools: readonly StoragePool[], definitions: readonly S
   for (const pool of pools) {
     const {allocatedBytes = 0, sizeBytes = 0} = pool
     if (sizeBytes === 0) continue
+
     const usableBytes = sizeBytes - reserveOf(sizeBytes)
     const usedBytes = Math.min(usableBytes, allocatedBytes)
     const usedFraction = usedBytes / usableBytes
     if (usedFraction < ALMOST_FULL) continue
+
     const storages = definitions.filter((definition) => isOnPool(definition, pool)).map(({storage}) => storage)
     full.push({...pool, usedFraction, freeBytes: usableBytes - usedBytes, storages})
   }

@@ -192,10 +192,12 @@ function readField(value: unknown, type: FieldType): unknown {
           typeof item === 'object' && item !== null ? formatPropertyString(Object.entries(item)) : String(item),
         )
       }
+
       // The errors of a firewall rule are an object with a message for each parameter.
       if (typeof value === 'object' && value !== null) {
         return Object.entries(value).map(([key, text]) => `${key}: ${String(text).trim()}`)
       }
+
       if (value === undefined) return undefined
       return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : []
     case 'number':

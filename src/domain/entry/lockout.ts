@@ -22,6 +22,7 @@ export function canLockOut(
   if (!isOn || (action === 'create' && itemType !== undefined)) return false
   if (isNumbered !== true) return true
   if (action === 'change') return Object.keys(parameters).some((key) => !HARMLESS.has(key))
+
   // A new rule may block packets, and a deleted rule may have allowed them. A security group can do either.
   const harmless = action === 'create' ? ['ACCEPT'] : ['DROP', 'REJECT']
   return parameters['enable'] !== '0' && !harmless.includes(String(parameters['action']))

@@ -55,6 +55,7 @@ export function findAppliances<A extends Appliance>(
 ): Result<readonly A[], Failure> {
   const files = available.filter(({file}) => file === desired || withoutExtension(file) === desired)
   if (files.length > 0) return ok(files)
+
   const named = available
     .filter((appliance) => runsOn(appliance, node))
     .map((appliance) => ({appliance, ...applianceName(appliance.file)}))
@@ -73,6 +74,7 @@ export function findAppliances<A extends Appliance>(
     .sort(naturalOrder)
     .at(-1)
   if (newest !== undefined) return ok(found.filter((entry) => entry.version === newest).map((entry) => entry.appliance))
+
   const foreign = available.find(({file}) => `${applianceName(file).package}-`.startsWith(`${desired}-`))
   if (foreign !== undefined) {
     return fail('not-found', `container template "${desired}" not found for ${node.architecture ?? 'x86_64'}`, {

@@ -46,6 +46,7 @@ function readLine(line: string): Line | undefined {
   if (algorithm !== undefined && bsdName !== undefined && bsdDigest !== undefined) {
     return {algorithm: algorithm.toLowerCase(), name: bsdName, digest: bsdDigest}
   }
+
   const [, digest, name] = /^([\dA-Fa-f]{32,128})(?:\s+\*?(\S.*))?$/.exec(line.trim()) ?? []
   return digest === undefined ? undefined : {digest, ...(name !== undefined && {name})}
 }

@@ -12,11 +12,13 @@ export function readDownloadUrl(text: string): Result<URL, Failure> {
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) {
     return bad(`invalid address "${text}"`, 'Use https://HOST/PATH/FILE')
   }
+
   const url = new URL(text)
   // The URL is written to task logs that others may read.
   if (url.username !== '' || url.password !== '') {
     return bad('invalid address: it contains a password', 'Download the file yourself, and upload it')
   }
+
   return ok(url)
 }
 
@@ -36,6 +38,7 @@ export function downloadedName(
   name: string,
 ): {readonly name: string; readonly compression?: Compression} {
   if (content === 'import') return {name: name.replace(/\.img$/i, '.qcow2')}
+
   const [, inner, extension] = /^(.+\.(?:iso|img))\.(gz|lzo|zst|bz2)$/i.exec(name) ?? []
   return content === 'iso' && inner !== undefined && extension !== undefined
     ? {name: inner, compression: extension.toLowerCase() as Compression}

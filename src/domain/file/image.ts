@@ -118,11 +118,13 @@ function parseUrl(
   if (!URL.canParse(text)) {
     return bad(`invalid address "${text}"`, `Use https://HOST/PATH/FILE.${Object.values(formats)[0]}`)
   }
+
   const url = new URL(text)
   // The URL is written to task logs that others may read.
   if (url.username !== '' || url.password !== '') {
     return bad('the address contains a password', 'Download the file yourself, upload it, and use its volume')
   }
+
   const file = importName(text, checksum, formats)
   if (file === undefined) {
     return bad(

@@ -12,6 +12,7 @@ export interface OciReference {
 /** Parses `oci:docker.io/library/nginx:1.27`; undefined for any other text. */
 export function readOciReference(text: string): OciReference | undefined {
   if (!text.startsWith('oci:')) return undefined
+
   const [, repository = '', tag] = /^oci:(.+?)(?::(\w[\w.-]{0,127}))?$/.exec(text) ?? []
   return {repository, ...(tag !== undefined && {tag})}
 }
@@ -32,6 +33,7 @@ const TAGS_SHOWN = 20
 /** Returns the tag, which Proxmox VE requires, or a failure if the registry does not have it. */
 export function requireTag({repository, tag}: OciReference, tags: readonly string[]): Result<string, Failure> {
   if (tag !== undefined && tags.includes(tag)) return ok(tag)
+
   const some = `${tags.slice(0, TAGS_SHOWN).join(', ')}${tags.length > TAGS_SHOWN ? `, and ${tags.length - TAGS_SHOWN} more` : ''}`
   return fail(
     tag === undefined ? 'usage' : 'not-found',

@@ -67,9 +67,11 @@ export function parseUnresolvedImage(
   return safeTry(function* () {
     if (content === 'import' && /\.ova$/i.test(text)) return ok(undefined)
     if (!isUrl && localPath === undefined) return parseName(requested)
+
     const name = normalFileName(isUrl ? (nameInUrl(yield* readDownloadUrl(text)) ?? '') : text)
     const [, stem = '', suffix = '', compressed] = /^(.+?)\.(\w+)(?:\.(bz2|gz|xz|zst))?$/.exec(name) ?? []
     if (isUrl && content === 'import' && compressed === undefined) return ok(undefined)
+
     const extension = suffix.toLowerCase()
     if (!EXTENSIONS[content].includes(extension)) {
       return fail('usage', `unsupported image "${name}"`, {

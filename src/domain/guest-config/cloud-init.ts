@@ -118,6 +118,7 @@ function userValue(user: string | undefined): Values {
 
 function nameserverValue(dns: readonly string[] | undefined): Values {
   if (dns === undefined) return ok({})
+
   const servers = dns.flatMap((text) => text.split(/[\s,;]+/)).filter((text) => text !== '')
   const bad = servers.find((server) => parseIp(server) === undefined)
   return bad === undefined && servers.length > 0
@@ -134,6 +135,7 @@ function searchValue(domain: string | undefined): Values {
 
 function customValue(custom: readonly string[] | undefined, before: CloudInitBefore): Values {
   if (custom === undefined) return ok({})
+
   const kinds = parsePropertyString(textOf(before.cicustom))
   for (const part of custom.flatMap((text) => text.split(','))) {
     const [, kind = '', volume = ''] = /^([a-z]+)=(.+)$/.exec(part) ?? []
@@ -174,6 +176,7 @@ function addressValues(spec: CloudInitSpec, before: CloudInitBefore): Values {
         const now = configs.get(request.nic) ?? parsePropertyString(textOf(before[`ipconfig${request.nic}`]))
         const changed = applyRequest(now, request, family)
         if (changed.isErr()) return err(changed.error)
+
         configs.set(request.nic, changed.value)
       }
     }
@@ -194,7 +197,9 @@ function wishesFor(
         hint: `Add the network card: ${flag} net1=…`,
       })
     }
+
     if (gateway === undefined) return ok(requests)
+
     const [first, second] = requests
     if (second !== undefined || first?.gateway !== undefined) {
       return fail('usage', `it is not clear which network card ${gatewayFlag} is for`, {
@@ -218,6 +223,7 @@ function readRequest(family: IpFamily, text: string): Result<AddressFilter, Fail
   if (!(words as readonly string[]).includes(address) && interfaceOf(address)?.family !== family) {
     return err(wrong(flag, text, hint))
   }
+
   return ok({nic: Number(nic ?? 0), address, ...(gateway !== undefined && {gateway})})
 }
 
@@ -230,6 +236,7 @@ function applyRequest(
   const {address: key, gateway: gatewayKey, flag, gatewayFlag, example} = FAMILIES[family]
   const parts = new Map(now)
   if (request.address !== undefined) parts.set(key, request.address)
+
   const own = interfaceOf(parts.get(key) ?? '')
   if (request.gateway === undefined) {
     const gateway = parseIp(parts.get(gatewayKey) ?? '')
@@ -247,6 +254,7 @@ function applyRequest(
       ),
     )
   }
+
   if (own === undefined) {
     return fail('usage', `the gateway ${request.gateway} needs a static address`, {
       hint: `Give the address too: ${flag} ${example}`,
@@ -257,6 +265,7 @@ function applyRequest(
   if (own.value.toString() === gateway.value.toString()) {
     return err(wrong(gatewayFlag, request.gateway, 'This is the address of the guest; use that of the router'))
   }
+
   parts.set(gatewayKey, request.gateway)
   return ok(parts)
 }

@@ -49,6 +49,7 @@ export function readConfigValue(type: GuestType, key: string, raw: unknown): Con
   if (Array.isArray(raw)) return raw.map((pair) => (Array.isArray(pair) ? pair.join(': ') : String(pair))).join('\n')
   if (typeof raw !== 'string' && typeof raw !== 'number' && typeof raw !== 'boolean') return undefined
   if (isSecretKey(key)) return MASK
+
   const kind = configKind(type, key)
   const text = String(raw)
   if (kind === 'boolean') return text === '1' || text === 'true'
@@ -89,6 +90,7 @@ export function wireValue(type: GuestType, key: string, text: string): Result<st
 /** Proxmox VE counts memory in whole MiB. */
 function wireMemory(key: string, text: string): Result<string, Failure> {
   if (key === 'memory' && /^current=\d+$/.test(text)) return ok(text)
+
   const mebibytes = parseSize(text, {unit: 'MiB'}).unwrapOr(Number.NaN) / 2 ** 20
   return Number.isInteger(mebibytes)
     ? ok(String(mebibytes))
@@ -101,6 +103,7 @@ export function sameConfigValue(key: string, a: ConfigValue | undefined, b: Conf
   if (typeof a !== 'string' || typeof b !== 'string') {
     return a !== undefined && b !== undefined && String(a) === String(b)
   }
+
   if (key === 'env') return sorted(splitVariables(a)) === sorted(splitVariables(b))
   if (key === 'tags') return sorted(parseTags(a)) === sorted(parseTags(b))
   if (key === 'description' || key === 'sshkeys') return a.trimEnd() === b.trimEnd()
@@ -187,6 +190,7 @@ function withoutMac(net: string): string {
 
 function marked(mark: string, key: string, value: ConfigValue | undefined): string[] {
   if (value === undefined) return []
+
   const lines = plainValue(value).split('\n')
   return lines.length === 1
     ? [`${mark} ${key}: ${lines[0]}`]

@@ -31,6 +31,7 @@ export function addressDoubt(
   const reported = parseCidr(address)
   if (includesAddress(nodeAddresses, address)) return 'a node has that address'
   if (nics.some(({addresses}) => includesAddress(addresses, address))) return undefined
+
   // A static IPv6 address does not rule out DHCP for IPv4. The guest can claim any NIC, so all must be static.
   const isStatic = ({addresses}: ConfiguredNic) =>
     addresses.some((text) => reported?.family === 6 || parseCidr(text)?.family === 4)
@@ -84,6 +85,7 @@ export interface KnownHost {
  */
 export function hostKeyOptions({alias, file, folder, hasKey}: KnownHost, settings: string): Record<string, string> {
   if (!hasKey && /^stricthostkeychecking (?:true|yes)/m.test(settings)) return {}
+
   // The settings name our own files if they include an earlier output of `ssh-config`.
   const userFiles = knownHostsFiles(settings).filter((userFile) => !userFile.startsWith(folder))
   return {

@@ -46,6 +46,7 @@ export function needsRoot(type: GuestType, key: string, before: Config, after: C
   if (/^(?:mp\d+|rootfs)$/.test(key)) return values.some((value) => nodePathIn(value) !== undefined)
   if (key !== 'features') return /^(?:dev\d+|hookscript)$/.test(key)
   if (Number(before['unprivileged']) !== 1) return true
+
   const old = parsePropertyString(String(before[key] ?? ''))
   const now = parsePropertyString(String(after[key] ?? ''))
   return [...old.keys(), ...now.keys()].some((name) => name !== 'nesting' && old.get(name) !== now.get(name))

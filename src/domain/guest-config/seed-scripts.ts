@@ -82,6 +82,7 @@ export function cloudInitErrors(output: string): string[] | undefined {
   const parsed = Result.fromThrowable((): ResultFile => JSON.parse(output))().unwrapOr(null)
   const {datasource, errors} = parsed?.v1 ?? {}
   if (!Array.isArray(errors)) return undefined
+
   const hasReadSeed = typeof datasource === 'string' && datasource.includes('NoCloud')
   const texts = errors.map((error) => (typeof error === 'string' ? error : JSON.stringify(error)))
   return hasReadSeed ? texts : ['cloud-init did not read the seed image', ...texts]

@@ -102,6 +102,7 @@ export function errorsInResult(output: string): string[] | undefined {
   const [firstLine = '', ...details] = output.split('\n')
   const status = lastStatus(firstLine)
   if (status !== undefined) return errorsOf(status, details.join('\n').trim())
+
   // Without a status, cloud-init has skipped the user data, and nothing has cleaned a template.
   const errors = cloudInitErrors(output)
   return errors?.length === 0 ? ['cloud-init did not run the scripts of the seed image'] : errors
@@ -122,6 +123,7 @@ function errorsOf(status: SeedStatus | undefined, details: string): string[] | u
   if (status === 'cleanup-failed') {
     return [`cannot remove the machine ID and the SSH host keys${details === '' ? '' : `: ${details}`}`]
   }
+
   const errors = cloudInitErrors(details) ?? []
   return errors.length > 0 ? errors : ['a script or module reported an error']
 }

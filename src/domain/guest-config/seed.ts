@@ -48,15 +48,18 @@ function mergedUserData(
   overrides?: string,
 ): string {
   if (userData?.format === 'other') return userData.content.reveal()
+
   const parts: string[] = []
   if (userData !== undefined) parts.push(mimePart('user-data', userData.format, userData.content.reveal()))
   if (overrides !== undefined) parts.push(mimePart('overrides', 'cloud-config', overrides, REPLACE_KEYS))
   // Scripts run in the order of their names, so the agent answers even if the user's script hangs.
   if (installsAgent) parts.push(mimePart('00-install-agent', 'x-shellscript', INSTALL_AGENT))
   if (imageFix !== undefined) parts.push(mimePart('00-fix-image', 'x-shellscript', imageFix))
+
   parts.push(mimePart(STATUS_PART, 'cloud-boothook', statusScript(isTemplate)))
   // Each clone upgrades its own packages.
   if (isTemplate) parts.push(mimePart('template', 'cloud-config', '#cloud-config\npackage_upgrade: false\n'))
+
   // A template gets no account, unless the user's file may rely on the default one.
   const needsAccount = !isTemplate || userData !== undefined
   parts.push(mimePart('proxmox', 'cloud-config', needsAccount ? generated : '#cloud-config\nusers: []\n'))
@@ -67,6 +70,7 @@ function mergedUserData(
 function mimePart(name: string, format: string, content: string, mergeType = MERGE_TYPE): string {
   // A nested message keeps its own headers and merge rules.
   if (format === 'mime') return `--${BOUNDARY}\n${content}`
+
   const base64 = Buffer.from(content).toString('base64')
   return [
     `--${BOUNDARY}`,

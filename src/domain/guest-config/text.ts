@@ -40,15 +40,18 @@ export function parseConfigText(text: string): Result<Readonly<Record<string, st
     }
 
     if (line.startsWith('#') || line.trim() === '') continue
+
     const [, key, value] = LINE.exec(line) ?? []
     if (key === undefined) {
       return err(wrongLine(index, 'is not "key: value"', 'Indent the lines of a long value by two spaces'))
     }
+
     if (key === 'env') {
       return err(wrongLine(index, 'sets variables', 'Remove the line, and use "lxc set" with --env'))
     }
 
     if (values.has(key)) return err(wrongLine(index, `repeats the key ${key}`, 'Leave one of them out'))
+
     block = value === undefined || value.trim() === '' ? [] : undefined
     values.set(key, block ?? [value?.trimEnd() ?? ''])
   }

@@ -17,6 +17,7 @@ interface Accounts {
 /** Returns undefined if only the guest can tell which accounts the file defines. */
 export function accountsOf({system_info: systemInfo, user, users}: Settings): Accounts | undefined {
   if (user === UNKNOWN || users === UNKNOWN || systemInfo === UNKNOWN) return undefined
+
   const entries = isRecord(users) ? entriesOfMapping(users) : itemsOf(users ?? 'default')
   const listed = entries.flat().flatMap((entry) => accountsIn(entry))
   const [ofUser] = accountsIn(user)
@@ -36,6 +37,7 @@ function entriesOfMapping(users: Settings): Settings[] {
 function accountsIn(entry: unknown): Settings[] {
   if (typeof entry === 'string') return (entry.match(/[^\s,]+/g) ?? []).map((name) => ({name}))
   if (!isRecord(entry)) return []
+
   const options = Object.entries(entry).map(([key, value]) => [key.replaceAll('-', '_'), value] as const)
   return [{name: 'default', ...Object.fromEntries(options)}]
 }
@@ -52,6 +54,7 @@ export function withLoginUser(file: UserData, requested: string | undefined): Re
       hint: 'Omit one of them',
     })
   }
+
   const listedName = accounts && nameOf(listedLogin(accounts, file.text.reveal()))
   return ok({...file, loginUser: requested ?? defaultName ?? listedName})
 }
@@ -59,6 +62,7 @@ export function withLoginUser(file: UserData, requested: string | undefined): Re
 /** The first entry of `users` that can log in; undefined if the default account is the better choice. */
 function listedLogin({defaultUser, hasDefault, listed}: Accounts, text: string): Settings | undefined {
   if (defaultUser !== undefined) return undefined
+
   const candidates = listed.filter((account) => canLogIn(account))
   const allowUsersLines = text.match(/^[^#\n]*AllowUsers .*/gm) ?? []
   const allowedNames = allowUsersLines.flatMap((line) => line.replace(/.*AllowUsers/, '').split(/[^\w.-]+/))

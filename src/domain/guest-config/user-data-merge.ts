@@ -122,6 +122,7 @@ function hostnameKeys({fqdn, hostname}: Settings, generated: string): Settings {
   if (fqdn) return {hostname: undefined}
   if (hostname === UNKNOWN) return {prefer_fqdn_over_hostname: false}
   if (typeof hostname !== 'string') return {}
+
   const domain = /\..*/.exec(valueIn(generated, 'fqdn') ?? '')?.[0] ?? ''
   return {fqdn: hostname.includes('.') ? undefined : `${hostname}${domain}`}
 }
@@ -129,6 +130,7 @@ function hostnameKeys({fqdn, hostname}: Settings, generated: string): Settings {
 /** The name for Jinja's `v1.local_hostname` and for the first DHCP request, which precedes the user data. */
 function localHostname(settings: Settings, generated: string): unknown {
   if (settings['preserve_hostname'] === true) return undefined
+
   const names = [settings['hostname'], settings['fqdn'], valueIn(generated, 'hostname')]
   return names.find((name) => typeof name === 'string')
 }

@@ -69,6 +69,7 @@ async function jinjaSettings(template: string): Promise<Settings> {
     const content = line.replaceAll(/\{%.*?%\}/g, '')
     key = /^["']?(\w[\w-]*)["']? *:/.exec(content)?.[1] ?? key
     if (content.trim() !== '' && (depth > 0 || /\{[{%]/.test(line))) computed.set(key, UNKNOWN)
+
     depth += line.match(/\{%[-+]?\s*(?:if|for|macro)\b/g)?.length ?? 0
     depth -= line.match(/\{%[-+]?\s*end(?:if|for|macro)\b/g)?.length ?? 0
     lines.push({key, line: content})
@@ -82,6 +83,7 @@ async function yamlSettings(text: string): Promise<Settings> {
   const {parseDocument, visit} = await import('yaml')
   const document = parseDocument(text, {version: '1.1', uniqueKeys: false, logLevel: 'error'})
   if (document.errors.length > 0) return UNREADABLE
+
   visit(document, {
     // Some values are written into the seed again, where `y`, `1e3` and dates must keep their spelling.
     Scalar(_key, scalar) {

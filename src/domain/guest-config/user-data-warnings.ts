@@ -10,10 +10,12 @@ const EDITS_HOSTS = /^(?!\s*#).*(?:(?:path["']?:|>)[ "']*|\b(?:sed|tee|cp|mv)\b.
 /** Warnings about the settings of `--user-data` that cannot last, or that prevent a login. They never quote the file. */
 export function userDataWarnings({isTemplate, userData}: SeedRequest): string[] {
   if (userData === undefined || userData.format === 'other') return []
+
   const warnings = [...accountWarnings(userData), ...rebootWarnings(userData)]
   if (isTemplate && setsHostname(userData.settings())) {
     warnings.push('the hostname applies only to the build, because each clone gets the name of its VM')
   }
+
   return warnings.map((warning) => `--user-data: ${warning}`)
 }
 

@@ -75,9 +75,11 @@ async function detectFormat(text: string, source: string): Promise<Result<UserDa
   if (CLOUD_CONFIG_KEY.test(text)) {
     return invalid('has no header, so cloud-init would ignore it', 'Make #cloud-config its first line')
   }
+
   if (source.endsWith('.sh')) {
     return invalid('has no header, so cloud-init would ignore it', 'Make #!/bin/sh its first line')
   }
+
   return ok('other')
 }
 

@@ -25,6 +25,7 @@ export function checkSingleSelection<Choice extends GuestChoice>(choice: Choice)
   ]
   const [first, second] = ways
   if (first === undefined || (names.length === 0 && second === undefined)) return ok(choice)
+
   const message =
     names.length === 0
       ? `cannot combine ${first} with ${second}`
@@ -104,6 +105,7 @@ function repeatsRepetition(pattern: string): boolean {
   for (const [part] of pattern.matchAll(/\\.|\[(?:\\.|[^\]\\])*\]|\{\d+,?\d*\}|[^]/gs)) {
     const repeats = part === '*' || part === '+' || /^\{\d/.test(part)
     if (repeats && closed) return true
+
     closed = false
     if (part === '(') {
       groups.push(false)
@@ -122,6 +124,7 @@ function repeatsRepetition(pattern: string): boolean {
 function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, Failure> {
   const match = /^([a-z]+)(!=|=|~)(.*)$/s.exec(term.trim())
   if (match === null) return refuse(term, 'is not key=value, key!=value or key~regex')
+
   const [, word, operator, desired] = match as unknown as [string, string, string, string]
   const key = SELECTOR_KEYS.find((known) => known === word)
   if (key === undefined) return refuse(term, `unknown selector key "${word}"`)
@@ -139,6 +142,7 @@ function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, 
     if (choices !== undefined && !choices.some((choice) => pattern.test(choice))) {
       return refuse(term, `unknown ${key} "${desired}"`, `${key} is one of: ${choices.join(', ')}`)
     }
+
     const format = operator === '~' || desired === '' ? undefined : FORMATS[key]
     if (format !== undefined && !format.test(desired)) {
       const example =
@@ -158,6 +162,7 @@ function parseRange(term: string, operator: string, range: string): Result<Selec
   if (Math.max(first, LOWEST_VMID) > last) {
     return refuse(term, `the range ${range} contains no VMID`, 'Write the lower VMID first, e.g. 100-199')
   }
+
   const isInside: Selector = ({vmid}) => vmid >= first && vmid <= last
   return ok(operator === '!=' ? (guest) => !isInside(guest) : isInside)
 }
@@ -168,6 +173,7 @@ function parseRegex(term: string, source: string): Result<RegExp, Failure> {
   if (repeatsRepetition(source)) {
     return refuse(term, 'a repeated group must not contain a repetition or an alternative, because matching could hang')
   }
+
   return ok(compiled.value)
 }
 
@@ -221,6 +227,7 @@ export function checkExcludedNodes(
   for (const term of texts.flatMap((text) => text.split(','))) {
     const excluded = /^node!=([a-z\d*-]+)$/i.exec(term.trim())?.[1]
     if (excluded === undefined) continue
+
     const pattern = wildcardPattern('node', excluded)
     if (!names.some((name) => pattern.test(name))) {
       return refuse(term, `unknown node "${excluded}"`, `Nodes: ${names.join(', ')}`)
@@ -238,8 +245,10 @@ export function checkExcludedNames(texts: readonly string[], guests: readonly Gu
   for (const text of texts.filter((selector) => /(?:^|,)\s*name!=/.test(selector))) {
     const matches = parseSelector([text])
     if (matches.isErr()) return err(matches.error)
+
     const nameless = guests.filter((guest) => isNameUnknown(guest) && matches.value(guest))
     if (nameless.length === 0) continue
+
     const narrower = [text, ...new Set(nameless.map(({node}) => `node!=${node}`))].join(',')
     const reason = `guests of offline nodes have no names now (${vmidsByNode(nameless)})`
     return fail('node-offline', `cannot tell which guests ${text} excludes: ${reason}`, {

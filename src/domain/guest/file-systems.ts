@@ -30,6 +30,7 @@ export function writableFileSystems(reported: AgentReplies['get-fsinfo']): FileS
     const device = name === '' ? mountpoint : name
     const known = byDevice.get(device)
     if (known !== undefined && known.mountpoint.length <= mountpoint.length) continue
+
     byDevice.set(device, {mountpoint, usedBytes, totalBytes, usedShare: Math.min(1, usedBytes / totalBytes)})
   }
 

@@ -36,6 +36,7 @@ function groups(hosts: readonly Host[], members: (names: readonly string[]) => o
   for (const host of hosts) {
     for (const group of groupsOf(host)) namesByGroup.set(group, [...(namesByGroup.get(group) ?? []), host.name])
   }
+
   const sorted = [...namesByGroup].sort(([a], [b]) => (a < b ? -1 : 1))
   return Object.fromEntries(sorted.map(([group, names]) => [group, {hosts: members(names)}]))
 }

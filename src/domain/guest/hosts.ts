@@ -48,10 +48,12 @@ export function hostNames(guests: readonly Guest[], nodes: readonly string[]): M
   for (const name of [...names, ...RESERVED, ...nodes.map((node) => node.toLowerCase())]) {
     uses.set(name, (uses.get(name) ?? 0) + 1)
   }
+
   return new Map(
     guests.map(({vmid}, index) => {
       const name = names[index]
       if (name !== undefined && uses.get(name) === 1) return [vmid, name]
+
       // `tag_101` would be the group of the tag "101".
       const stem = name === undefined || GROUP_KINDS.some((kind) => kind === name) ? 'guest' : name
       return [vmid, `${stem}_${vmid}`]

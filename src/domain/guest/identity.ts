@@ -49,10 +49,13 @@ export function isBackupOf(type: GuestType, config: Config, saved: Config, time:
 export function isSameGuest(type: GuestType, a: Config, b: Config): boolean {
   const byUid = haveSameUid(a, b)
   if (byUid !== undefined) return byUid
+
   const [uuidA, uuidB] = [a, b].map((config) => identityOf('qemu', config).toLowerCase())
   if (uuidA !== '' && uuidB !== '') return uuidA === uuidB
+
   const [macsA = [], macsB = []] = [a, b].map((config) => macAddresses(config).map((mac) => mac.toLowerCase()))
   if (macsA.length > 0 || macsB.length > 0) return macsA.some((mac) => macsB.includes(mac))
+
   const key = type === 'qemu' ? 'name' : 'hostname'
   return uuidA === uuidB && a[key] !== undefined && String(a[key]) === String(b[key])
 }

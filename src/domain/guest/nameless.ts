@@ -14,6 +14,7 @@ export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): b
 export function namelessHint(guests: readonly Guest[], type: GuestType | undefined): string | undefined {
   const nameless = guests.filter((guest) => isNameUnknown(guest) && (type === undefined || guest.type === type))
   if (nameless.length === 0) return undefined
+
   const noun = guestNoun(type).replace(/^./, (letter) => letter.toUpperCase())
   return `${noun}s of nodes that are offline have no names now, but their VMIDs work: ${vmidsByNode(nameless)}`
 }
@@ -38,6 +39,7 @@ export function checkNotNameless(
     .filter((guest) => isNameUnknown(guest) && guest.type === type)
     .filter((guest) => vmid === undefined || guest.vmid === vmid)
   if (nameless.length === 0) return ok()
+
   const retry = 'Try again when the node is back'
   return fail('node-offline', uncertainty(name, nameless), {
     hint: vmid === undefined ? `${retry}. To create it anyway, ${override}` : retry,

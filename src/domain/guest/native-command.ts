@@ -92,6 +92,7 @@ function option(name: string, value: NativeValue, fromFile: boolean): string[] {
   if (value instanceof Secret) return [`--${name} "$${name.toUpperCase().replaceAll('-', '_')}"`]
   if (typeof value === 'boolean') return [`--${name} ${Number(value)}`]
   if (typeof value === 'object') return value.map((item) => `--${name} ${shellWord(String(item))}`)
+
   const word = shellWord(String(value))
   return [`--${name} ${fromFile ? `<(printf '%s\\n' ${word})` : word}`]
 }

@@ -68,6 +68,7 @@ export function chooseVmid(
   random: () => number,
 ): number {
   if (collisions === 0) return suggested
+
   const most = 2 ** Math.min(collisions + 2, 12)
   const free: number[] = []
   for (let vmid = suggested; vmid < range.upper && free.length < most; vmid++) if (!taken.has(vmid)) free.push(vmid)

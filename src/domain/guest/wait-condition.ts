@@ -55,6 +55,7 @@ export function parseWaitCondition(text: string): Result<WaitCondition, Failure>
 
 function parseUrl(text: string): Result<WaitCondition, Failure> {
   if (!URL.canParse(text)) return refuse(text, 'is not a valid URL')
+
   const {username, password} = new URL(text)
   return username === '' && password === ''
     ? ok({text, kind: 'url', url: text})

@@ -37,10 +37,12 @@ export function importWarnings(vm: SourceVm, {disks}: PlannedDevices): Prose[] {
       `ignoring the setting ${setting}, which is unknown, invalid or unsafe. If you need it, set it after the import`,
     )
   }
+
   for (const {sizeBytes, slot, sourceSlot} of disks) {
     if (sizeBytes === undefined) {
       warnings.push(`the size of ${slot} is unknown. Check the free space of its storage yourself`)
     }
+
     if (slot !== sourceSlot) {
       warnings.push(`${sourceSlot} becomes ${slot}, because Windows with UEFI boots from SATA without extra drivers`)
     } else if (isWindows(vm) && slot.startsWith('scsi')) {

@@ -63,9 +63,11 @@ function bySlot(flag: string, example: string, values: readonly string[]): Resul
     if (slot === undefined || rest === undefined) {
       return fail('usage', `invalid value for ${flag}: "${value}"`, {hint: `Use e.g. ${flag} ${example}`, details})
     }
+
     if (pairs.some(([other]) => other === slot)) {
       return fail('usage', `${flag} is given twice for ${slot}`, {hint: 'Remove one of them', details})
     }
+
     pairs.push([slot, rest])
   }
 
@@ -108,6 +110,7 @@ function checkSlots(
 /** The importer does not report the networks of a VM, and a guessed bridge could put it on the wrong one. */
 function checkConnected(nics: readonly SourceNic[]): Result<void, Failure> {
   if (nics.length === 0) return ok(undefined)
+
   const names = nics.map(({mac, model, slot}) => `${slot} (${mac ?? model})`)
   const flags = nics.map(({slot}) => `--net ${slot}=BRIDGE[,vlan=ID]`)
   return fail('usage', `missing bridge for ${names.join(', ')}`, {
@@ -119,6 +122,7 @@ function checkConnected(nics: readonly SourceNic[]): Result<void, Failure> {
 function planNic({mac, model, slot}: SourceNic, {bridge, isUnique, nets}: DeviceChoices): PlannedNic | undefined {
   const choice = nets.get(slot) ?? []
   if (choice === 'none') return undefined
+
   const inherited = defined({model, macaddr: isUnique ? undefined : mac, bridge})
   return {slot, spec: new Map([...Object.entries(inherited), ...choice])}
 }

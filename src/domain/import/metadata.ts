@@ -86,6 +86,7 @@ export function readSourceVm(source: ImportSource, metadata: ImportMetadata): Re
   if (shared !== undefined) {
     return err(cannotImport(source, `the importer puts two disks on ${shared.slot} and drops one`))
   }
+
   if (listed.length === 0) return err(cannotImport(source, 'the importer found none of its disks'))
   return Result.combine([
     Result.combine(bySlot(listed).map((disk) => readDisk(source, disk, options))),
@@ -115,14 +116,17 @@ function readDisk(
   if (!isDriveSlot(slot) || options[slot] !== undefined) {
     return err(cannotImport(source, `the disk slot "${slot}" is invalid or in use`))
   }
+
   const folder = {esxi: `${source.storage}:`, ova: `${source.volume}/`, ovf: `${source.storage}:import/`}[source.kind]
   if (!volume.startsWith(folder) || volume.split(/[:/]/).includes('..')) {
     return err(cannotImport(source, `its disk "${volume}" is outside of the source`))
   }
+
   // A comma would end `import-from` and start another option of the disk.
   if (/[,\p{Cc}]/u.test(volume)) {
     return err(cannotImport(source, `the path of its disk "${volume}" contains a comma or a control character`))
   }
+
   return ok({...disk, volume})
 }
 
@@ -131,6 +135,7 @@ function readNic(source: ImportSource, {mac, model, slot}: ImportMetadata['nics'
   if (mac !== undefined && !isNicAddress(mac)) {
     return err(cannotImport(source, `the MAC address "${mac}" of ${slot} is invalid`))
   }
+
   // The importer passes on models that only VMware has, such as `vlance`. Every OS has a driver for e1000.
   const known = NIC_MODELS.find((name) => name === model?.toLowerCase()) ?? 'e1000'
   return ok({slot, model: known, ...(mac !== undefined && {mac: mac.toUpperCase()})})

@@ -33,6 +33,7 @@ export function chooseSource(
   const found = sources.filter(({name, storage, volume}) => [name, `${storage}:${name}`, volume].includes(wanted ?? ''))
   const [only, another] = found
   if (only !== undefined && another === undefined) return ok(only)
+
   const candidates = (only === undefined ? sources : found).map(({name, nodes, volume}) => ({name, volume, nodes}))
   const details = {candidates}
   if (only !== undefined) {

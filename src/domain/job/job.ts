@@ -161,6 +161,7 @@ export function optionText(key: string, value: unknown): string | undefined {
       .sort()
       .join(',')
   }
+
   const text = String(value)
   if (key === 'prune-backups' || key === 'fleecing') return text.split(',').sort().join(',')
   if (!LISTS.has(key)) return text

@@ -119,6 +119,7 @@ export function matchTasks(
   const taken = new Set<BackupTask>()
   for (const {job, task} of possible) {
     if (matched.has(job.id) || taken.has(task)) continue
+
     matched.set(job.id, task)
     taken.add(task)
   }
@@ -132,6 +133,7 @@ const DOUBT = {otherGuests: 10, otherTime: 20, noCommandLine: 40}
 /** 0 for a perfect match, and Infinity if the job cannot have started the task. */
 function distanceOf(job: BackupJob, task: BackupTask, timeZone: string): number {
   if (task.user !== 'root@pam' || (job.node ?? task.node) !== task.node) return Infinity
+
   const isOnTime = wasDue(job, task, timeZone)
   const options = task.log?.options
   if (options === undefined) {
@@ -142,6 +144,7 @@ function distanceOf(job: BackupJob, task: BackupTask, timeZone: string): number 
   }
 
   if (options.get('quiet') !== '1' || options.get('storage') !== job.storage) return Infinity
+
   const differs = (key: string) => optionText(key, job.options[key]) !== optionText(key, options.get(key))
   const details = DETAILS.filter(differs).length
   if (SELECTION.some(differs)) return isOnTime ? DOUBT.otherGuests + details : Infinity

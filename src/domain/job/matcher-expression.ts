@@ -45,8 +45,10 @@ export function matchExpression(expression: string, fields: NotificationFields):
 /** Searches a field with a regular expression from the server. Only a simple one is run; any other is `unknown`. */
 export function matchRegex(regex: string, value: string | undefined): Match {
   if (value === undefined) return false
+
   const branches = regex.match(/[*+?(]/g)?.length ?? 0
   if (!SIMPLE_REGEX.test(regex) || branches > MAX_BRANCHES || value.length > 64) return 'unknown'
+
   try {
     return new RegExp(regex).test(value)
   } catch {
@@ -62,6 +64,7 @@ export function compactExpression(expression: string): string {
 function matchNode(node: unknown, fields: NotificationFields, depth: number): Match {
   const [entry, ...others] = isRecord(node) ? Object.entries(node) : []
   if (entry === undefined || others.length > 0 || depth > MAX_DEPTH) return 'unknown'
+
   const [operator, operand] = entry
   if (operator === 'constant') return typeof operand === 'boolean' ? operand : 'unknown'
   if (operator === 'not') return not(matchNode(operand, fields, depth + 1))

@@ -60,6 +60,7 @@ export function reportsFailures(
   if (!hasKnownMode(job)) return 'unknown'
   if (job.notificationMode === 'none') return false
   if (usesLegacyMail(job)) return job.mailTo?.some(isRealAddress) === true
+
   const fields = new Map([
     ['type', 'vzdump'],
     ['hostname', node],
@@ -76,6 +77,7 @@ export function reportsFailures(
 function matchOf(matcher: Matcher, fields: NotificationFields): Match {
   if (matcher.expression !== undefined) return matchExpression(matcher.expression, fields)
   if (matcher.mode !== 'all' && matcher.mode !== 'any') return 'unknown'
+
   const conditions: Match[] = [
     ...matcher.severities.map((list) => listOf(list).includes('error')),
     ...matcher.fields.map((condition) => matchField(condition, fields)),
@@ -88,6 +90,7 @@ function matchOf(matcher: Matcher, fields: NotificationFields): Match {
 function matchField(condition: string, fields: NotificationFields): Match {
   const [, kind, name, wanted = ''] = /^(exact|regex):([^=]+)=(.*)$/.exec(condition) ?? []
   if (name === undefined) return 'unknown'
+
   const value = fields.get(name)
   return kind === 'regex' ? matchRegex(wanted, value) : listOf(wanted).some((listed) => listed === value)
 }

@@ -101,6 +101,7 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
 function placeByDisplacing(board: ClusterCapacity, unit: MoveUnit, places: Map<MoveUnit, number>): boolean {
   for (const [other, node] of places) {
     if (unit.out[node] !== undefined) continue
+
     board.undoArrive(other, node)
     if (board.fits(unit, node)) {
       board.arrive(unit, node)
@@ -128,6 +129,7 @@ function minDrops(board: ClusterCapacity, order: readonly MoveUnit[]): number {
   let drops = 0
   for (const unit of order) {
     if (need <= room) break
+
     need -= unit.memoryBytes
     drops++
   }
@@ -169,6 +171,7 @@ class Search {
     // `rest` is sorted by size. At best, the largest units are dropped.
     const least = rest.slice(drops).reduce((sum, unit) => sum + unit.memoryBytes, 0)
     if (least > totalFreeMemory(board)) return false
+
     let tightest: {unit: MoveUnit; nodes: readonly number[]} | undefined
     for (const unit of rest) {
       const nodes = fitting(board, unit)
@@ -182,14 +185,17 @@ class Search {
       board.arrive(unit, node)
       this.#places.set(unit, node)
       if (this.#descend(others, drops)) return true
+
       board.undoArrive(unit, node)
       this.#places.delete(unit)
       if (this.exhausted) return false
     }
 
     if (drops === 0) return false
+
     this.#dropped.push(unit)
     if (this.#descend(others, drops - 1)) return true
+
     this.#dropped.pop()
     return false
   }
@@ -198,9 +204,11 @@ class Search {
 /** Moves units to nodes with better scores, because the packing does not have to be as tight as possible. */
 function improveScores(board: ClusterCapacity, {dropped, places}: Draft, order: readonly MoveUnit[]): Draft {
   for (const [unit, node] of places) board.arrive(unit, node)
+
   for (const unit of order) {
     const node = places.get(unit)
     if (node === undefined) continue
+
     board.undoArrive(unit, node)
     const better = bestScoringNode(board, unit, fitting(board, unit)) ?? node
     board.arrive(unit, better)

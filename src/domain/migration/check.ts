@@ -30,13 +30,16 @@ export function planObstacles(
     })
     for (const {vmid} of guests) seen.add(vmid)
     if (guests.length === 0) return []
+
     const names = guests.map((guest) => guestLabel(guest)).join(', ')
     const node = board.numberOf(move.to)
     if (node < 0) return [`${names}: node ${move.to} not found`]
+
     const unit = board.unit(guests)
     const anchor = board.anchor(unit)
     const obstacle = anchor ?? board.obstacle(unit, node)
     if (obstacle !== undefined) return [`${names}: ${anchor === undefined ? `${move.to}: ` : ''}${obstacle}`]
+
     board.arrive(unit, node)
     return []
   })
@@ -54,10 +57,12 @@ export function memoryObstacle(
   policy: PlacementPolicy,
 ): string | undefined {
   if (bytes === 0) return undefined
+
   const targetNode = nodes.find((entry) => entry.node === node)
   if (targetNode?.memoryBytes === undefined || targetNode.memoryUsedBytes === undefined) {
     return `the memory of ${node} is unknown`
   }
+
   const left = targetNode.memoryBytes * policy.memoryCeiling - targetNode.memoryUsedBytes - coming
   return left >= bytes ? undefined : `${node}: ${memoryShortage(left, bytes, policy)}`
 }

@@ -96,6 +96,7 @@ export function planDrain(
   const byHa = movedByHa(node, facts.guests, mode)
   const guests = facts.guests.map((guest): PlacementGuest => {
     if (halfway.has(guest.vmid) && guest.status === 'stopped') return {...guest, status: 'running'}
+
     // HA has already begun to move the guest.
     const {lock, ...unlocked} = guest
     return byHa.has(guest.vmid) && lock === 'migrate' ? unlocked : guest
@@ -179,6 +180,7 @@ export function fitSavedPlan(
     ...planObstacles(facts, node, own, policy),
   ]
   if (problems.length > 0) return err(problems)
+
   const moves = own.filter(({vmid}) => known.get(vmid)?.node === node)
   const shutdowns = saved.shutdowns.filter(({vmid}) => here.some((guest) => guest.vmid === vmid))
   const shut = new Set(shutdowns.map(({vmid}) => vmid))

@@ -68,6 +68,7 @@ export function stepsToResume({node, steps}: DrainJournal, guests: readonly Wher
   return steps.flatMap((step) => {
     const guest = known.get(step.vmid)
     if (guest === undefined || guest.type !== step.type) return []
+
     const state = resumedState(step, guest, node)
     return state === undefined ? [] : [{...step, state}]
   })
@@ -81,6 +82,7 @@ function resumedState(step: DrainStep, guest: Where, home: string): DrainStepSta
 
 function moveState({manner: mode, state}: MoveStep, guest: Where, home: string): DrainStepState | undefined {
   if (state === 'begun') return 'begun'
+
   const stopped = guest.status === 'stopped'
   if (guest.node !== home) return state === 'planned' ? undefined : 'done'
   if (state === 'planned') return stopped === (mode === 'offline') ? 'planned' : undefined

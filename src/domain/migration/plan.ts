@@ -133,7 +133,9 @@ export function planMoves(facts: PlacementFacts, options: MoveOptions): MovePlan
       ),
     )
   }
+
   for (const [unit, node] of assigned.places) board.settle(unit, node)
+
   blocked.sort((a, b) => a.vmid - b.vmid)
   const held = new Map(facts.guests.map((guest) => [guest.vmid, shutdownObstacle(guest)]))
   const stuck = blocked.filter(({running}) => running)
@@ -182,9 +184,11 @@ function splitLeaving(
   const groups: {guests: PlacementGuest[]; stays: PlacementGuest[]}[] = []
   for (const guest of here) {
     if (seen.has(guest.vmid) || !goes(guest)) continue
+
     const group = groupOf(guest, facts)
     const guests = group.filter(({node}) => leaving.has(node))
     for (const {vmid} of guests) seen.add(vmid)
+
     groups.push({guests, stays: group.filter(({node}) => !leaving.has(node))})
   }
 

@@ -68,6 +68,7 @@ export function planReturn(
     const guest = known.get(vmid)
     const home = homes.get(vmid)
     if (guest === undefined || home === undefined || guest.node === home || seen.has(vmid)) continue
+
     const group = groupOf(guest, facts)
     const guests = group.filter((member) => member.node !== home && homes.get(member.vmid) === home)
     const ahead = group.find((member) => (going.get(member.vmid) ?? home) !== home)
@@ -104,6 +105,7 @@ export function planReturn(
   const shutDownGuests = compact(origins.filter(({shutDown}) => shutDown).map(({vmid}) => known.get(vmid)))
   for (const guest of shutDownGuests) {
     if (guest.status !== 'stopped' || guest.template) continue
+
     const obstacle = startObstacle(board, guest)
     if (obstacle !== undefined) {
       blocked.push(blockedGuest(guest, obstacle))

@@ -41,6 +41,7 @@ export function sequenceMoves(
     const {node, unit} = arrival
     const after = [...(departed[node] ?? [])].sort((a, b) => a - b)
     for (const {vmid} of unit.guests) departed[board.numberOf(board.whereIs(vmid) ?? '')]?.push(vmid)
+
     board.arrive(unit, node)
     peak[node] = Math.max(peak[node] ?? 0, board.load(node))
     board.settle(unit, node)
@@ -57,6 +58,7 @@ function orderOf(board: ClusterCapacity, arrivals: readonly Arrival[], budget: n
     before = rest.length
     rest = rest.filter((arrival) => {
       if (!board.fits(arrival.unit, arrival.node)) return true
+
       undo.push(board.carry(arrival.unit, arrival.node))
       order.push(arrival)
       return false
@@ -64,6 +66,7 @@ function orderOf(board: ClusterCapacity, arrivals: readonly Arrival[], budget: n
   }
 
   for (const back of undo.reverse()) back()
+
   const left = new Set(
     arrivals.flatMap(({unit}) => unit.guests.map(({vmid}) => board.numberOf(board.whereIs(vmid) ?? ''))),
   )
@@ -80,23 +83,28 @@ function longestOrder(board: ClusterCapacity, arrivals: readonly Arrival[], budg
   const descend = (rest: readonly Arrival[]): boolean => {
     if (done.length > best.length) best = [...done]
     if (rest.length === 0) return true
+
     // The result depends only on the remaining units, so each set of them is tried once.
     const state = rest.map(({unit}) => unit.guests[0]?.vmid).join()
     if (tried.has(state)) return false
+
     tried.add(state)
     for (const arrival of rest) {
       if (board.steps > end) return false
       if (!board.fits(arrival.unit, arrival.node)) continue
+
       const undo = board.carry(arrival.unit, arrival.node)
       done.push(arrival)
       const complete = descend(rest.filter((other) => other !== arrival))
       undo()
       if (complete) return true
+
       done.pop()
     }
 
     return false
   }
+
   descend(arrivals)
   return best
 }

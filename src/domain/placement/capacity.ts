@@ -128,6 +128,7 @@ export class ClusterCapacity {
       if (homes.length > 0 && !homes.includes(node)) {
         return `HA keeps it together with ${stays.map((guest) => guestLabel(guest)).join(', ')} on ${homes.join(', ')}`
       }
+
       for (const guest of sorted) {
         const obstacle = reachObstacle(guest, node, this.index, this.policy, this.leaving)
         if (obstacle !== undefined) return sorted.length === 1 ? obstacle : `${guestLabel(guest)}: ${obstacle}`
@@ -145,6 +146,7 @@ export class ClusterCapacity {
             bytes.set(disk.to, (bytes.get(disk.to) ?? 0) + disk.bytes)
           }
         }
+
         return bytes
       }),
       apart,
@@ -173,6 +175,7 @@ export class ClusterCapacity {
   obstacle(unit: MoveUnit, node: number): string | undefined {
     const out = unit.out[node]
     if (out !== undefined) return out
+
     const lack = this.#lack(unit, node)
     if (lack === 'none') return undefined
     if (lack === 'blind') return 'its memory is not visible to this user'
@@ -220,8 +223,10 @@ export class ClusterCapacity {
     for (const {vmid, ...guest} of unit.guests) {
       const from = this.#at(vmid)
       if (from === node || from < 0) continue
+
       this.#load[from] = (this.#load[from] ?? 0) - runningMemory(guest)
       for (const [number, {vmids}] of this.#negatives.entries()) if (vmids.has(vmid)) this.#bump(number, from, -1)
+
       this.#where.set(vmid, node)
     }
   }
@@ -235,8 +240,10 @@ export class ClusterCapacity {
       for (const [at, {vmid, ...guest}] of unit.guests.entries()) {
         const home = from[at] ?? -1
         if (home === node || home < 0) continue
+
         this.#load[home] = (this.#load[home] ?? 0) + runningMemory(guest)
         for (const [number, {vmids}] of this.#negatives.entries()) if (vmids.has(vmid)) this.#bump(number, home, 1)
+
         this.#where.set(vmid, home)
       }
 
@@ -296,6 +303,7 @@ export class ClusterCapacity {
     }
 
     for (const [storage, bytes] of unit.copies[node] ?? []) if (this.#free(node, storage) < bytes) return 'room'
+
     for (const number of unit.apart) if ((this.#apartAt[number]?.[node] ?? 0) > 0) return number
     return 'none'
   }

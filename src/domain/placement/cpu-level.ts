@@ -23,6 +23,7 @@ export interface CpuLevel {
 /** The CPU level that a VM's options require. Undefined for other CPU types, and for an emulated CPU (`kvm: 0`). */
 export function requiredCpuLevel({cpu = '', kvm}: Readonly<Record<string, unknown>>): CpuLevel | undefined {
   if (Number(kvm) === 0) return undefined
+
   const properties = parsePropertyString(String(cpu))
   const type = properties.get('cputype') ?? properties.get('') ?? ''
   const changes = properties.get('flags')?.split(';') ?? []

@@ -104,6 +104,7 @@ export function runningMemory(
   guest: Pick<PlacementGuest, 'memoryBytes' | 'memoryUsedBytes' | 'status' | 'template'>,
 ): number {
   if (!takesMemory(guest)) return 0
+
   // A guest that has just started reports 0 until the next status update.
   const used = guest.memoryUsedBytes ?? 0
   return used > 0 ? used : (guest.memoryBytes ?? 0)

@@ -90,11 +90,14 @@ export function haObstacle(
 ): string | undefined {
   const unknown = unknownRuleOf(vmid, rules)
   if (unknown !== undefined) return `cannot tell which nodes HA rule ${unknown} allows`
+
   const rule = findNodeAffinity(vmid, rules)
   if (rule === undefined) return undefined
+
   const names = [...rule.nodes.keys()].sort(naturalOrder)
   if (rule.strict && !rule.nodes.has(node)) return `HA rule ${rule.name} keeps it on ${names.join(', ')}`
   if (!failback) return undefined
+
   const own = rule.nodes.get(node) ?? ELSEWHERE
   const better = names.filter((name) => usable(name) && (rule.nodes.get(name) ?? 0) > own)
   const best = Math.max(...better.map((name) => rule.nodes.get(name) ?? 0))
@@ -106,8 +109,10 @@ export function haObstacle(
 export function haPreference(vmid: number, node: string, rules: HaRules): number | undefined {
   const rule = findNodeAffinity(vmid, rules)
   if (rule === undefined) return undefined
+
   const own = rule.nodes.get(node)
   if (own === undefined) return 0
+
   const priorities = [...new Set(rule.nodes.values())].sort((a, b) => a - b)
   return (priorities.indexOf(own) + 1) / priorities.length
 }

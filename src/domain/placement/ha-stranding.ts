@@ -25,6 +25,7 @@ export function strandingRisk(
 ): Result<string | undefined, Failure> {
   const targets = recoveryNodes(guest, facts)
   if (targets.length === 0) return ok(undefined)
+
   const index = new PlaceIndex(facts)
   const attached = disks.filter(({key, kind}) => kind === 'disk' && !key.startsWith('unused'))
   const unshared = attached.filter(({storage}) => !index.isShared(storage))

@@ -80,6 +80,7 @@ function readDevice(
 
   const name = DEVICE_KEY.exec(key)?.[1] as keyof typeof KINDS | undefined
   if (name === undefined) return
+
   const kind = KINDS[name]
   const parts = parsePropertyString(value, {defaultKey: kind === 'dir' ? 'dirid' : 'host'})
   const mapping = parts.get(kind === 'dir' ? 'dirid' : 'mapping')

@@ -91,9 +91,11 @@ function sourceFor(node: string, requirements: CloneRequirements, resources: Clu
   const online = new Set(resources.nodes.filter((n) => n.status === 'online').map((n) => n.node))
   const own = requirements.copies.find((copy) => copy.node === node)
   if (own !== undefined) return own
+
   const reachable = requirements.copies.filter((copy) => online.has(copy.node))
   const home = [...new Set(requirements.copies.map((copy) => copy.node))].join(', ')
   if (reachable.length === 0) return `the template is on ${home}, which is offline`
+
   // Cloning to another node needs a shared storage.
   const type = cloneType(requirements)
   const shared = (on: string) =>
@@ -119,21 +121,26 @@ function evaluateCloneNode(
 ): CloneRoute | string {
   const route = requirements.routes?.get(node)
   if (route !== undefined) return route
+
   const source = sourceFor(node, requirements, resources)
   if (typeof source === 'string') return source
+
   const storage = requirements.storageOn(node)
   if (storage === undefined) {
     return {source, storage, ...(requirements.format !== undefined && {format: requirements.format})}
   }
+
   const target = resources.storages.find((s) => s.node === node && s.storage === storage)
   if (target === undefined) return `storage ${storage} not available`
   if (!target.available) return `storage ${storage} not active`
   if (!holdsDisksOf(target, cloneType(requirements))) {
     return `storage ${storage} does not allow ${cloneType(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
   }
+
   if (source.node !== node && !target.shared) {
     return `the template is on ${source.node}, which does not share storage ${storage}`
   }
+
   const format = requirements.format ?? (source.type === 'qemu' ? defaultDiskFormat(target.type) : undefined)
   return {source, storage, ...(format !== undefined && {format})}
 }
@@ -229,6 +236,7 @@ type SimilarGuests = ReturnType<typeof findSimilarGuests<Guest>>
 /** Why a guest cannot run on a node because a similar one is already there. */
 function spreadObstacle(node: string, {name, spread}: NodeRequirements, similar: SimilarGuests): string | undefined {
   if (spread !== true || similar === undefined || similar.group !== nameGroup(name)) return undefined
+
   const rival = similar.guests.find((guest) => guest.node === node)
   return rival === undefined ? undefined : `${rival.name} is already there`
 }
@@ -263,11 +271,13 @@ export function placementReason({candidates, rejected}: Placement<NodeCandidate>
   if (best.freeMemoryAfterBytes === undefined) {
     return `fewest guests ${among} (their memory is not visible to this user)`
   }
+
   const decisive = decisivePart(best, second)
   if (decisive !== undefined && decisive !== 'memory') return `${WHY[decisive]} ${among}`
   if (decisive === 'memory' && candidates.some((other) => memoryRank(other) > memoryRank(best))) {
     return `largest share of memory free ${among}`
   }
+
   if (best.freeMemoryAfterBytes !== second.freeMemoryAfterBytes) return `most free memory ${among}`
   if (best.guestCount !== second.guestCount) return `most free memory and fewest guests ${among}`
   return `most free memory ${among} (first by name)`

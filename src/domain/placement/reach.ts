@@ -70,18 +70,23 @@ export function migrationBlocker(
   policy: PlacementPolicy,
 ): string | undefined {
   if (guest.template) return 'it is a template'
+
   const home = index.node(guest.node)
   if (home === undefined || home.status !== 'online') return `its node ${guest.node} is not online`
   if (guest.status === 'unknown') return 'its status is unknown'
   if (guest.lock !== undefined) return `it is locked (${guest.lock})`
   if (guest.needs === undefined) return 'cannot read its configuration'
+
   const [pin] = guest.needs.pins
   if (pin !== undefined) return pin
+
   const fixed = takesMemory(guest) ? guest.needs.devices.find(({live}) => !live) : undefined
   if (fixed !== undefined) return `${fixed.key} (${mappingId(fixed)}) does not support live migration`
+
   const stuck = guest.needs.disks.filter((disk) => !index.isShared(disk.storage) && !mayCopy(disk, policy))
   const file = stuck.find(({kind}) => kind === 'cdrom')
   if (file !== undefined) return `${file.key} uses a file on local storage ${file.storage}`
+
   const tie = snapshotMigrationBlocker(guest, index)
   const [disk] = stuck
   // This check comes last, because the option to copy local disks helps only if nothing else prevents the move.
@@ -118,6 +123,7 @@ export function isReplicated(
 export function snapshotMigrationBlocker(guest: PlacementGuest, index: PlaceIndex, to?: string): string | undefined {
   const {needs, node, status, template, type} = guest
   if (needs?.snapshots !== true) return undefined
+
   const live = type === 'qemu' && takesMemory({status, template})
   const sends = ({format, storage}: DiskNeed): boolean =>
     !live && ((type === 'qemu' && format === 'qcow2') || SENDS_SNAPSHOTS.has(index.storage(node, storage)?.type ?? ''))
@@ -166,6 +172,7 @@ export function reachObstacle(
 ): string | undefined {
   const targetNode = index.node(node)
   if (targetNode === undefined) return 'no such node'
+
   const out = nodeObstacle(targetNode)
   if (out !== undefined) return out
   if (leaving?.has(node) === true) return 'its guests are being moved away'
@@ -187,12 +194,14 @@ function findUnmetNeed(
 ): string | undefined {
   const {needs, type} = guest
   if (needs === undefined) return 'cannot read the configuration of the guest'
+
   const copied = new Map(copiedDisks(guest, node, index, policy).map(({key, to}) => [key, to]))
   for (const disk of needs.disks) {
     const target = copied.get(disk.key) ?? disk.storage
     const storage = index.storage(node, target)
     if (storage === undefined) return `storage ${target} not available`
     if (!storage.available) return `storage ${target} not active`
+
     const content = type === 'qemu' ? 'images' : 'rootdir'
     if (copied.has(disk.key) && !allowsContent(storage.content, content)) {
       return `storage ${target} does not allow ${type === 'qemu' ? 'disk images' : 'container disks'}`
@@ -201,6 +210,7 @@ function findUnmetNeed(
 
   const bridge = bridges === undefined ? undefined : needs.bridges.find((name) => !bridges.has(name))
   if (bridge !== undefined) return `bridge ${bridge} not found`
+
   const device = mappings === undefined ? undefined : needs.devices.find((needed) => !mappings.has(mappingId(needed)))
   return device === undefined ? undefined : `no mapped device for ${device.key} (${mappingId(device)})`
 }

@@ -36,6 +36,7 @@ export function calculateScore(
   for (const part of ['memory', 'spread', 'affinity', 'cpu', 'stay'] as const) {
     const value = values[part]
     if (value === undefined) continue
+
     const points = value * weights[part]
     score += points
     parts.push({part, value, weight: weights[part], points})
@@ -68,6 +69,7 @@ export function findSimilarGuests<G extends Named>(
   const group = nameGroup(guest.name)
   const named = group === undefined ? [] : others.filter((other) => nameGroup(other.name) === group)
   if (group !== undefined && named.length > 0) return {group, guests: named}
+
   const tags = guest.tags ?? []
   const tagged = others.filter((other) => other.tags.some((tag) => tags.includes(tag)))
   return tagged.length === 0 ? undefined : {group: tags.join(', '), guests: tagged}

@@ -48,6 +48,7 @@ export function creationDifferences({fields, required = ['name']}: Format, docum
   return Object.entries(fields).flatMap(([key, field]) => {
     const value = document[key]
     if (value === undefined || value === null || isDocument(value) || required.includes(key)) return []
+
     const isSetting = Object.keys(field.toApi?.(value, dictionary({}), document) ?? {}).length > 0
     return isSetting ? [] : [{key, after: typeof value === 'string' ? hideInUrl(value) : value}]
   })

@@ -105,6 +105,7 @@ export function settingField(api: string, type: ValueType, description: string):
     description,
     toFile(key, value) {
       if (key !== api) return undefined
+
       const converted = type.toFile(value)
       const asRead = JSON.parse(JSON.stringify(converted, numbersAsText)) as FileValue
       const isExact = type.schema.safeParse(asRead).success && String(type.toApi(asRead)) === String(value)

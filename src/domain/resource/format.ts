@@ -142,6 +142,7 @@ export function desiredFrom(format: Format, document: Document, locate?: Desired
   }
   const inner = nestedIn(format, document)
   if (inner === undefined || desired.isAbsent) return [desired]
+
   const locateInner = locate && ((path: readonly string[]) => locate([inner.format.kind, ...path]))
   return [desired, ...desiredFrom(inner.format, inner.document, locateInner, format.nested?.idOf(id))]
 }
@@ -154,6 +155,7 @@ export function toDocument({fields}: Format, settings: Settings): Document {
     const value = settings[key] ?? ''
     const conversions = conversionsOf(fields, key, value)
     if (conversions.length === 0) options.push([key, typeof value === 'string' ? plainValue(value) : value])
+
     for (const [name, converted] of conversions) named.set(name, merged(named.get(name), converted))
   }
 
@@ -166,6 +168,7 @@ export function toDocument({fields}: Format, settings: Settings): Document {
 export function pathOf(format: Format, document: Document, key: string): string[] {
   const field = fieldFor(format, document, key)
   if (field === undefined) return Object.hasOwn(optionsOf(document), key) ? ['options', key] : []
+
   const value = document[field]
   return isDocument(value) && Object.hasOwn(value, key) ? [field, key] : [field]
 }
@@ -181,6 +184,7 @@ function conversionsOf(fields: Format['fields'], key: string, value: Value): [st
   for (const [name, field] of Object.entries(fields)) {
     const converted = field.toFile?.(key, value)
     if (converted === undefined) continue
+
     conversions.push([name, converted])
     if (field.isPartial !== true) break
   }
@@ -190,6 +194,7 @@ function conversionsOf(fields: Format['fields'], key: string, value: Value): [st
 
 function merged(earlier: FileValue | undefined, later: FileValue): FileValue {
   if (!isDocument(earlier) || !isDocument(later)) return later
+
   const known = dictionary(earlier)
   const added = Object.entries(later).map(([key, value]) => [key, merged(known[key], value)])
   return {...earlier, ...(Object.fromEntries(added) as Document)}
@@ -206,6 +211,7 @@ function patchOf({fields}: Format, document: Document, present: Settings): Patch
   for (const [key, value] of Object.entries(optionsOf(document))) {
     patch[key] = typeof value === 'boolean' ? FLAG.toApi(value) : (value as Value | null)
   }
+
   const entries = Object.entries(patch).map(([key, value]) => [key, value?.length === 0 ? null : value])
   return Object.fromEntries(entries) as Patch
 }

@@ -41,6 +41,7 @@ export function unmasked(mask: Mask, value: Value, stored: Value | undefined, gi
       return secret === undefined ? MASK : (mask.encode?.(secret) ?? secret)
     })
   }
+
   const filled = typeof value === 'string' ? fill(value) : value.map(fill)
   return isMasked(filled) ? undefined : filled
 }

@@ -33,6 +33,7 @@ function textOf(value: unknown): string {
   // The server adds line breaks to the end of some comments, and removes them from others.
   if (typeof value === 'string') return value.replace(/(?<!\n)\n+$/, '')
   if (typeof value !== 'object' || value === null) return ''
+
   // Some property strings are returned as objects, in the random order of a Perl hash.
   const parts = Object.entries(value).map(([key, part]) => [key, listText(part)] as const)
   return formatPropertyString(parts.sort(([a], [b]) => (a < b ? -1 : 1)))

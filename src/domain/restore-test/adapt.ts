@@ -15,6 +15,7 @@ export function vmOverrides(saved: Config): Record<string, string> {
   const options: Record<string, string> = {serial0: 'socket'}
   // The option is off by default, also for systems that include an agent.
   if (!hasAgent(saved)) options['agent'] = '1'
+
   const order = bootOrder(saved)
   if (beforeFirstDisk(saved).some((key) => key.startsWith('net')) && order.some((key) => isDisk(saved, key))) {
     const local = order.filter((key) => !key.startsWith('net'))
@@ -31,6 +32,7 @@ export function vmOverrides(saved: Config): Record<string, string> {
 export function isoDrives(type: GuestType, config: Config): string[] {
   return Object.keys(config).filter((key) => {
     if (type !== 'qemu' || !DRIVE.test(key)) return false
+
     const {kind, storage} = readDisk(type, key, String(config[key]))
     return kind === 'cdrom' && storage !== undefined
   })
@@ -53,10 +55,12 @@ export function savedMemory(saved: Config): number {
 export function memoryOverrides(saved: Config, freeBytes: number): Record<string, string> {
   const mib = (Math.floor(freeBytes / MIB / MEMORY_STEP_MIB) - 1) * MEMORY_STEP_MIB
   if (savedMemory(saved) <= freeBytes || mib < MEMORY_STEP_MIB || 'hugepages' in saved) return {}
+
   const options: Record<string, string> = {memory: String(mib)}
   if (Number(saved['balloon'] ?? 0) > mib) options['balloon'] = String(mib)
   // The sizes of NUMA nodes must add up to the memory. Memory hotplug needs NUMA and at least 1 GiB.
   if (Object.keys(saved).some((key) => /^numa\d+$/.test(key))) options['numa'] = '0'
+
   const hotplug = String(saved['hotplug'] ?? '').split(',')
   if (hotplug.includes('memory')) options['hotplug'] = hotplug.filter((kind) => kind !== 'memory').join(',') || '0'
   return options

@@ -43,6 +43,7 @@ export function watchBoot(
 ): Promise<Result<string | undefined, Failure>> {
   async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
     if (await guest.hasStopped()) return fail('check-failed', 'the guest stopped after it was started')
+
     const text = await guest.readConsole()
     const [problem] = BOOT_FAILURE.exec(text) ?? []
     if (problem !== undefined) return fail('check-failed', `the serial console of the VM shows "${problem}"`)

@@ -115,6 +115,7 @@ export function containerOverrides(saved: Config): Record<string, string> {
   for (const key of Object.keys(saved).filter((name) => /^net\d+$/.test(name))) {
     const nic = new Map(parsePropertyString(String(saved[key])))
     for (const family of ['ip', 'ip6']) if (/^(?:auto|dhcp)$/.test(nic.get(family) ?? '')) nic.set(family, 'manual')
+
     nic.delete('hwaddr')
     nic.set('link_down', '1')
     options[key] = formatPropertyString(nic)
@@ -140,6 +141,7 @@ function connection(type: GuestType, vmid: number, key: string, text: string): s
   if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `${key} is ${text}`
   if (key === 'lock') return `${key} is ${text}`
   if (/^serial[0-3]$/.test(key)) return text === 'socket' ? undefined : `${key} uses the node's device ${text}`
+
   const [firstLine] = text.split('\n')
   return HARMLESS[type].test(key) ? undefined : `${key} may give the guest access to its node (${firstLine})`
 }
@@ -147,6 +149,7 @@ function connection(type: GuestType, vmid: number, key: string, text: string): s
 function diskConnection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
   const {kind, storage, volume} = readDisk(type, key, text)
   if (kind === 'cdrom' && !isPassthrough(type, key, text)) return undefined
+
   // Matches the guest's own volumes, e.g. nas:105/vm-105-disk-0.qcow2 or local-zfs:subvol-105-disk-0
   const own = new RegExp(`^[^:/]+:(?:${vmid}/)?(?:vm|subvol|base)-${vmid}-[^/]*$`)
   return storage !== undefined && own.test(volume)

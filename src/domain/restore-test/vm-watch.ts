@@ -56,10 +56,12 @@ export async function watchVm(
   async function probe(): Promise<Result<string, Failure> | undefined> {
     // A very slow shutdown looks the same as a hung VM that somebody has stopped.
     if (wasPressed && (await vm.hasStopped())) return fail('timeout', 'the VM stopped, but no shutdown task succeeded')
+
     const answer = await vm.probe?.()
     if (answer !== undefined) return answer
     // A slow shutdown reads from the disk, and counts only if it ends during a press.
     if (wasPressed) return press()
+
     const bytes = await vm.readBytes()
     if (bytes === undefined) return undefined
     if (bytes !== disk.bytes) Object.assign(disk, {bytes, changedAt: awakeTime(clock)})

@@ -18,6 +18,7 @@ export class ByteReader {
       if (this.#rest.length === 0) {
         const next = await this.#chunks.next()
         if (next.done) throw new Error('the connection was closed')
+
         this.#rest = next.value
       }
 

@@ -36,6 +36,7 @@ const vmBackup: Slot = (scope) =>
 const oneOf = (pattern: string): Slot => {
   return () => pattern
 }
+
 const storageFile = (end: string): Slot => {
   return ({storages}) => String.raw`/etc/pve/priv/storage/(?:${storages})\.${end}`
 }

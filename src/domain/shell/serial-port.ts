@@ -10,6 +10,7 @@ export function serialPortIn(config: Readonly<Record<string, unknown>>, requeste
     .filter((key) => SERIAL_PORT.test(key) && config[key] === 'socket')
     .sort()
   if (requested !== undefined) return ports.find((port) => port === requested)
+
   const display = /^(?:type=)?(serial[0-3])(?:,|$)/.exec(String(config['vga'] ?? ''))?.[1]
   return ports.find((port) => port === display) ?? ports[0]
 }

@@ -168,6 +168,7 @@ export function containerLine(vmid: number, words: readonly string[], user = 'ro
 export function containerLineWithEnvironment(vmid: number, words: readonly string[], user = 'root'): string {
   // `env` would take such a program for a variable.
   if (words[0]?.includes('=') === true) return containerLine(vmid, words, user)
+
   const enter = containerLine(vmid, [], user)
   const hasEnv = `${enter} /usr/bin/env </dev/null >/dev/null 2>&1`
   const prependEnv = `set -- /usr/bin/env ${CONTAINER_ENVIRONMENT.join(' ')} "$@"`

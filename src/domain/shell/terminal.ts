@@ -27,6 +27,7 @@ const CONTROL = 0x1f
  */
 export function parseEscapeKey(text: string): Result<number | undefined, Failure> {
   if (text.toLowerCase() === 'none') return ok(undefined)
+
   const key = /^(?:ctrl[-+]|\^)([a-z[\]\\^_@])$/i.exec(text)?.[1]
   if (key === undefined) {
     return fail('usage', `invalid key "${text}"`, {

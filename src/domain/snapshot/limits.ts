@@ -32,6 +32,7 @@ export function lockObstacle(
   config: Readonly<Record<string, unknown>>,
 ): Failure | undefined {
   if (config['lock'] === undefined) return undefined
+
   const lock = String(config['lock'])
   return failure('locked', `${guestLabel(guest)} is locked (${lock}): ${lockMeaning(lock)}`, {
     hint: prose`To see running tasks: ${homelab`proxmox task list --guest ${guest.vmid} --running`}; to remove a stale lock: ${unlockCommand(guest)}`,
@@ -94,6 +95,7 @@ function unfitDisks(guest: Guest, config: Readonly<Record<string, unknown>>, rul
 
 function unfitness({format, kind, storage}: GuestDisk, rules: ReadonlyMap<string, StorageRule>): string | undefined {
   if (kind === 'bind') return 'is a directory or device of the node'
+
   const rule = rules.get(storage ?? '')
   if (rule === undefined) return undefined
   if (DIRECTORIES.has(rule.type) && format !== 'qcow2') return `is a ${format ?? 'raw'} file on ${rule.storage}`
@@ -140,11 +142,13 @@ export function memoryStorage(
   storages: readonly {readonly storage: string; readonly type: string; readonly shared: boolean}[],
 ): string {
   if (typeof config['vmstatestorage'] === 'string') return config['vmstatestorage']
+
   let shared: string | undefined
   let local: string | undefined
   for (const {storage} of disksInSnapshot('qemu', config)) {
     const state = storages.find((entry) => entry.storage === storage)
     if (state === undefined) continue
+
     const isFile = DIRECTORIES.has(state.type) || state.type === 'btrfs'
     if (state.shared) shared = shared === undefined || isFile ? state.storage : shared
     else local = local === undefined || isFile ? state.storage : local
@@ -178,6 +182,7 @@ export function rollbackObstacle(
   for (const disk of disksInSnapshot(guest.type, configs.get(target.name) ?? {})) {
     const rule = rules.get(disk.storage ?? '')
     if (rule === undefined || !newestOnly(rule, disk)) continue
+
     const newer = newerThan(set, target)
       .filter(({name}) =>
         disksInSnapshot(guest.type, configs.get(name) ?? {}).some(({volume}) => volume === disk.volume),
@@ -213,6 +218,7 @@ export function newestOnly(rule: StorageRule, {format}: Pick<GuestDisk, 'format'
 export function newerThan(set: SnapshotSet, target: Snapshot): Snapshot[] {
   return set.snapshots.filter((other) => {
     if (other.name === target.name) return false
+
     const [then, now] = [target.createdAt ?? '', other.createdAt ?? '']
     return now === then ? listAncestors(set, other.name).includes(target.name) : now > then
   })

@@ -54,6 +54,7 @@ export function decidePruning(
   )
   return items.map(({mark: uncounted, snapshot, time}): PruneDecision => {
     if (uncounted !== undefined) return {snapshot, mark: uncounted}
+
     const {mark, rule} = decided.get(snapshot) ?? {}
     if (keep !== undefined && mark !== 'remove') return {snapshot, mark: 'keep', ...(rule !== undefined && {by: rule})}
     return olderThanMs !== undefined && nowMs - time * 1000 <= olderThanMs

@@ -134,6 +134,7 @@ export function findSnapshotByName(
 ): Result<Snapshot, Failure> {
   const found = snapshots.find((snapshot) => snapshot.name === name)
   if (found !== undefined) return ok(found)
+
   const near = closest(
     name,
     snapshots.map((snapshot) => snapshot.name),

@@ -19,7 +19,9 @@ export function buildTree(set: SnapshotSet): TreeLine[] {
   const add = (parent: string, child: Snapshot | undefined): void => {
     children.set(parent, [...(children.get(parent) ?? []), child])
   }
+
   for (const snapshot of set.snapshots) add(knownParent(snapshot.parent), snapshot)
+
   add(knownParent(set.parent), undefined)
 
   const lines: TreeLine[] = []
@@ -30,10 +32,12 @@ export function buildTree(set: SnapshotSet): TreeLine[] {
       const last = index === here.length - 1
       lines.push({branch: `${indent}${last ? '└─ ' : '├─ '}`, ...(snapshot !== undefined && {snapshot})})
       if (snapshot === undefined || shown.has(snapshot.name)) continue
+
       shown.add(snapshot.name)
       walk(snapshot.name, `${indent}${last ? '   ' : '│  '}`)
     }
   }
+
   walk('', '')
   // Snapshots in a cycle have no root. Proxmox VE never creates a cycle, but the configuration file can be edited.
   for (const snapshot of set.snapshots) {

@@ -19,6 +19,7 @@ export function describeStorage(entry: NodeStorage, all: readonly NodeStorage[])
 
 function sharingText(entry: NodeStorage, all: readonly NodeStorage[]): string {
   if (!entry.shared) return `local to ${entry.node}`
+
   const same = new Set([entry.node, ...all.filter(({storage}) => storage === entry.storage).map(({node}) => node)])
   return same.size === 1 ? 'shared' : `shared by ${[...same].sort(naturalOrder).join(', ')}`
 }

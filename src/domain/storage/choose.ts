@@ -92,6 +92,7 @@ export function unknownStorage(
 ): Failure | undefined {
   const names = [...new Set(storages.map((entry) => entry.storage))].sort(naturalOrder)
   if (names.includes(storage)) return undefined
+
   const why = `storage "${storage}" not found, disabled or not accessible`
   const remedy =
     by === 'request'

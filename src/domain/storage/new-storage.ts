@@ -76,6 +76,7 @@ function checkStorageName(name: string): Result<string, Failure> {
 export function checkNewStorage(request: NewStorage): Result<NewStorage, Failure> {
   const type = storageTypeOf(request.type)
   if (type === undefined) return fail('usage', `unknown storage type "${request.type}"`)
+
   const missing = type.required.filter((option) => request.values[option] === undefined)
   if (missing.length > 0) {
     return fail('usage', `missing ${missing.map((option) => flagOf(option)).join(' and ')}`, {
@@ -115,6 +116,7 @@ export function checkStorageValues(
     if (option === 'fingerprint') {
       const fingerprint = normalizeFingerprint(String(value))
       if (fingerprint === undefined) return err(unlike(option, value, 'Use 32 hexadecimal bytes: AA:BB:…'))
+
       checked[option] = fingerprint
     }
   }

@@ -145,6 +145,7 @@ export function explainCause(facts: CauseFacts): TaskCause | undefined {
   const entry = CAUSES[facts.reason]
   const cause = typeof entry?.cause === 'function' ? entry.cause(facts) : (entry?.cause ?? facts.hint)
   if (cause === undefined) return undefined
+
   const next = entry?.next?.(facts)
   return {reason: facts.reason, cause, ...(next !== undefined && {next})}
 }

@@ -31,6 +31,7 @@ export function relevantLogLines(log: readonly string[], failed: boolean): LogLi
   for (const [index, text] of log.entries()) {
     const level = classifyLine(text)
     if (level === undefined) continue
+
     const key = text.replaceAll(/\d+/g, '#')
     const known = found.get(key)
     if (known === undefined) found.set(key, {line: index + 1, text, level})

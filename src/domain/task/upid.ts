@@ -19,6 +19,7 @@ const PATTERN =
 export function parseUpid(text: string): Upid | undefined {
   const match = PATTERN.exec(text)
   if (match === null) return undefined
+
   const [, node, start, type, id, user] = match as unknown as [string, string, string, string, string, string]
   return {upid: text, node, startTime: new Date(Number.parseInt(start, 16) * 1000), type, id, user}
 }

@@ -60,6 +60,7 @@ export function carriedOver(old: Config, fresh: Config): GuestOptions {
   const values: Record<string, string> = {}
   for (const [key, value] of Object.entries(old)) {
     if (!isPlain(key)) continue
+
     const text = /^net\d+$/.test(key) ? withoutMac(String(value)) : String(value)
     const now = /^net\d+$/.test(key) ? withoutMac(String(fresh[key] ?? '')) : String(fresh[key] ?? '')
     if (text !== now) values[key] = text
@@ -67,8 +68,10 @@ export function carriedOver(old: Config, fresh: Config): GuestOptions {
 
   const disk = diskOptions(old, fresh)
   if (disk !== undefined) values[disk.key] = disk.value
+
   const boot = bootOrder(old, {...fresh, ...values})
   if (boot !== undefined && boot !== fresh['boot']) values['boot'] = boot
+
   const gone = Object.keys(fresh).filter((key) => !isOwn(key) && !isDiskKey('qemu', key) && old[key] === undefined)
   return {...values, ...(gone.length > 0 && {delete: gone.join(',')})}
 }
@@ -82,6 +85,7 @@ function diskOptions(old: Config, fresh: Config): {key: string; value: string} |
   const from = bootDisk(old)
   const to = bootDisk(fresh)
   if (from === undefined || to === undefined || busOf(from) !== busOf(to)) return undefined
+
   const before = parsePropertyString(String(old[from]), {defaultKey: 'volume'})
   const after = parsePropertyString(String(fresh[to]), {defaultKey: 'volume'})
   const volume = after.get('volume') ?? after.get('file') ?? ''

@@ -165,6 +165,7 @@ export function imageCatalog(own: Readonly<Record<string, CloudImage>>): CloudIm
 export function imageNamed(catalog: readonly CloudImage[], name: string): Result<CloudImage, Failure> {
   const found = catalog.find((image) => image.name === name)
   if (found !== undefined) return ok(found)
+
   const names = catalog.map((image) => image.name)
   const near = closest(name, names)
   return fail('not-found', removalNotice(name) ?? `image "${name}" not found`, {

@@ -14,8 +14,10 @@ export function loginUser(
 ): string | undefined {
   if (type === 'lxc') return 'root'
   if (typeof ciuser === 'string') return ciuser
+
   const provenance = typeof description === 'string' ? readProvenance(description) : undefined
   if (provenance === undefined) return undefined
+
   const image = imageCatalog(images).find(({name}) => name === provenance.image) ?? REMOVED_IMAGES[provenance.image]
   return image?.user
 }

@@ -42,6 +42,7 @@ function provenanceLine(provenance: Provenance): string {
 export function readProvenance(notes: string | undefined): Provenance | undefined {
   const line = lineIn(notes ?? '')
   if (line === undefined) return undefined
+
   const words = new Map(
     line
       .slice(MARK.length)
@@ -57,6 +58,7 @@ export function readProvenance(notes: string | undefined): Provenance | undefine
   const replacedAt = words.get('replaced')
   const isWhole = image && builtAt && checksum && url && Number.isInteger(vmid) && !Number.isNaN(Date.parse(builtAt))
   if (!isWhole) return undefined
+
   const hasUserData = words.has('userdata') || undefined
   return {image, vmid, builtAt, checksum, url, ...defined({replacedAt, hasUserData})}
 }

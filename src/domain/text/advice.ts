@@ -54,6 +54,7 @@ export function prose(literals: TemplateStringsArray, ...values: readonly (Prose
 export function joinProse(texts: readonly (Prose | false | undefined)[], separator: string): Prose {
   const present = texts.filter((text) => text !== undefined && text !== false)
   if (present.every((text) => typeof text === 'string')) return present.join(separator)
+
   const parts: (CommandLine | string)[] = []
   for (const part of present.flatMap((text, index) => [index === 0 ? '' : separator, ...partsOf(text)])) {
     const last = parts.at(-1)

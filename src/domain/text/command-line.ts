@@ -36,8 +36,10 @@ export function commandsOf(literals: readonly string[], values: readonly Words[]
   const append = (text: string, isValue: boolean): void => {
     word = {text: (word?.text ?? '') + text, hasValue: isValue || word?.hasValue === true}
   }
+
   const endWord = (): void => {
     if (word === undefined) return
+
     const {hasValue, text} = word
     word = undefined
     if (!hasValue && text === '&&') commands.push([])
@@ -77,6 +79,7 @@ export function commandText({commands, shell}: CommandLine): string {
 /** The arguments that run a command. One with shell syntax, such as a pipe, is passed to its shell. */
 export function argvOf(line: CommandLine, tokens: readonly Token[]): string[] {
   if (tokens.every((token) => typeof token === 'string')) return [...tokens]
+
   const script = commandText({...line, commands: [tokens]})
   return line.shell === 'powershell' ? ['powershell', '-Command', script] : ['sh', '-c', script]
 }

@@ -14,6 +14,7 @@ export const FINGERPRINT_COMMAND = runOn(
 export function normalizeFingerprint(text: string): string | undefined {
   // Every request compares several fingerprints, which are usually normalized already.
   if (NORMALIZED.test(text)) return text
+
   const hex = text
     .trim()
     .replace(/^sha-?256[:=\s]\s*/i, '')
@@ -28,9 +29,11 @@ export function normalizeEndpoint(text: string): string | undefined {
   const trimmed = text.trim().replace(/\/api2\/json\/?$/, '')
   const address = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `https://${trimmed}`
   if (!URL.canParse(address)) return undefined
+
   const url = new URL(address)
   if (url.protocol !== 'https:' || url.hostname === '' || url.username !== '' || url.password !== '') return undefined
   if (url.pathname !== '/' || url.search !== '' || url.hash !== '') return undefined
+
   // URL omits the default port 443.
   const port = url.port || (/:443\/?$/.test(trimmed) ? '443' : '8006')
   return `https://${url.hostname}:${port}`

@@ -21,6 +21,7 @@ export function parseIp(text: string): IpAddress | undefined {
   if (!address.includes(':')) {
     return ipaddr.IPv4.isValidFourPartDecimal(text) ? {family: 4, value: ipaddr.IPv4.parse(text)} : undefined
   }
+
   // ipaddr.js has no strict mode for IPv6, and reads `::1.2.3.4` as `::ffff:1.2.3.4`. The URL parser gets both right.
   const url = `http://[${address}]`
   return URL.canParse(url) ? {family: 6, value: ipaddr.IPv6.parse(new URL(url).hostname.slice(1, -1))} : undefined
@@ -32,6 +33,7 @@ export function parseCidr(text: string): Cidr | undefined {
   const ip = parseIp(address)
   if (ip === undefined || rest.length > 0) return undefined
   if (prefix === undefined) return {...ip, prefixLength: bitsOf(ip.family)}
+
   const prefixLength = /^\d{1,3}$/.test(prefix) ? Number(prefix) : Number.NaN
   return prefixLength <= bitsOf(ip.family) ? {...ip, prefixLength} : undefined
 }

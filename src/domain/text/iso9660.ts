@@ -66,6 +66,7 @@ function primaryDescriptor(label: string, sectors: number): Buffer {
   directoryRecord('\u0000', ROOT).copy(descriptor, 156)
   descriptor.fill(' ', 190, 813) // publisher and other optional names
   for (const date of [813, 830, 847, 864]) descriptor.fill('0', date, date + 16)
+
   descriptor[881] = 1 // version of the file structure
   return descriptor
 }

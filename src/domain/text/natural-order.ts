@@ -17,6 +17,7 @@ function compareText(a: string, b: string): number {
   for (const [i, chunk] of left.entries()) {
     const other = right[i]
     if (other === undefined) return 1
+
     const bothNumbers = /^\d/.test(chunk) && /^\d/.test(other)
     const order = bothNumbers ? Number(chunk) - Number(other) : plainOrder(chunk, other)
     if (order !== 0) return order

@@ -37,8 +37,10 @@ export function readOptions(
     const name = part.key ?? part.value
     const read = readOption(name, part.key === undefined ? undefined : part.value, grammar, what)
     if (read.isErr()) return err(read.error)
+
     const [key, value] = read.value
     if (options.has(key)) return fail('usage', `${what}: duplicate option "${name}"`)
+
     options.set(key, value)
   }
 
@@ -62,6 +64,7 @@ function readOption(
   }
 
   if (typeof rule === 'object' && 'sameAs' in rule) return readOption(rule.sameAs, value, grammar, what, shown)
+
   const valid = validValue(rule, value)
   if (valid !== undefined) return ok([name, valid])
   return fail(
@@ -75,6 +78,7 @@ function validValue(rule: Exclude<OptionRule, {sameAs: string}>, value: string |
   if (rule instanceof RegExp) return value !== undefined && rule.test(value) ? value : undefined
   if (typeof rule === 'object' && 'matches' in rule) return validValue(rule.matches, value)
   if (Array.isArray(rule)) return value !== undefined && rule.includes(value) ? value : undefined
+
   const {off, on} = rule === 'flag' ? {on: '1', off: '0'} : (rule as {on: string; off: string})
   if (value === undefined || isTrueWord(value) || value === on) return on
   return isFalseWord(value) || value === off ? off : undefined

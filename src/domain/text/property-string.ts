@@ -14,9 +14,11 @@ export function splitPropertyString(text: string): PropertyPart[] {
   const parts: PropertyPart[] = []
   for (const part of text.split(',')) {
     if (/^\s*$/.test(part)) continue
+
     const equals = part.indexOf('=')
     parts.push(equals === -1 ? {value: part} : {key: part.slice(0, equals), value: part.slice(equals + 1)})
   }
+
   return parts
 }
 
@@ -40,10 +42,12 @@ export function formatPropertyString(
   const named: string[] = []
   for (const [key, value] of values) {
     if (value === undefined) continue
+
     const text = typeof value === 'boolean' ? String(Number(value)) : String(value)
     if (key === '' || key === options.defaultKey) bare.push(text)
     else named.push(`${key}=${text}`)
   }
+
   return [...bare, ...named].join(',')
 }
 

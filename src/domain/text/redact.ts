@@ -62,6 +62,7 @@ export function redact(text: string, secrets: Iterable<string>): string {
   const spellings = new Set<string>()
   for (const secret of secrets) {
     if (secret.length < MIN_SECRET_LENGTH) continue
+
     const encoded = encodeURIComponent(secret.replaceAll(/\p{Surrogate}/gu, '\uFFFD'))
     for (const spelling of [secret, encoded, encoded.replaceAll('%20', '+'), JSON.stringify(secret).slice(1, -1)]) {
       spellings.add(spelling)

@@ -39,6 +39,7 @@ export class RedirectChain {
   follow({headers, statusCode = 0}: HttpResponseHead): 'final' | 'followed' | 'loop' {
     const {location} = headers
     if (!isRedirect(statusCode) || location === undefined || !URL.canParse(location, this.#url.href)) return 'final'
+
     const target = new URL(location, this.#url)
     if (target.hostname !== this.#url.hostname || !/^https?:$/.test(target.protocol)) return 'final'
     if (++this.#redirects > MAX_REDIRECTS) return 'loop'

@@ -22,6 +22,7 @@ export function isPlainWord(word: string): boolean {
  */
 export function agentCommand(words: readonly string[]): readonly string[] {
   if (words.every((word) => isPlainWord(word))) return words
+
   const line = `exec ${words.map((word) => `'${word.replaceAll("'", String.raw`'\''`)}'`).join(' ')}`
   return ['/bin/sh', '-c', 'eval "$(printf "$1")"', 'sh', printfFormat(line)]
 }

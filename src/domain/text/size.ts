@@ -42,6 +42,7 @@ export function formatSize(bytes: number): string {
 export function formatSizeMismatch(actualBytes: number, expectedBytes: number): string {
   const [actual, expected] = [formatSize(actualBytes), formatSize(expectedBytes)]
   if (actual !== expected) return `${actual} instead of ${expected}`
+
   const direction = actualBytes < expectedBytes ? 'less' : 'more'
   return `${formatSize(Math.abs(actualBytes - expectedBytes))} ${direction} than the expected ${expected}`
 }

@@ -22,6 +22,7 @@ export function splitCommand(text: string): string[] | undefined {
       word ??= ''
     } else if (/\s/.test(c)) {
       if (word !== undefined) words.push(word)
+
       word = undefined
     } else {
       word = (word ?? '') + c

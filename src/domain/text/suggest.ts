@@ -11,6 +11,7 @@ export function closest(
   let bestDistance = limit + 1
   for (const candidate of candidates) {
     if (Math.abs(candidate.length - word.length) >= bestDistance) continue
+
     const distance = editDistance(word.toLowerCase(), candidate.toLowerCase())
     // A word that has nothing in common with the candidate is not a typo of it, however short both are.
     if (distance < bestDistance && distance < Math.max(word.length, candidate.length)) {

@@ -25,6 +25,7 @@ export function jsonOutput<T>(value: T): T {
   if (!hasAdvice(value)) return value
   if (value instanceof Advice) return String(value) as T
   if (Array.isArray(value)) return value.map(jsonOutput) as T
+
   const fields: [string, unknown][] = Object.entries(value as object)
   const suggestions = fields
     .filter(([name]) => ADVICE_FIELDS.has(name))

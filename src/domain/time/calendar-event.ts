@@ -42,18 +42,22 @@ const MINUTE: Bounds = {low: 0, high: 59}
 // `null`: any value.
 function parseValues(text: string, {low, high}: Bounds): ReadonlySet<number> | null | undefined {
   if (text === '*') return null
+
   const values = new Set<number>()
   for (const item of text.split(',')) {
     const parts = /^(?:\*|(\d{1,4})(?:\.\.(\d{1,4}))?)(?:\/(\d{1,4}))?$/.exec(item)
     if (parts === null) return undefined
+
     const [, first, last, step] = parts
     const from = first === undefined ? low : Number(first)
     // `3/10` is every tenth value from 3 on; `3` is only 3.
     const impliedEnd = first === undefined || step !== undefined ? high : from
     const to = last === undefined ? impliedEnd : Number(last)
     if (from < low || to > high || from > to || step === '0') return undefined
+
     for (let value = from; value <= to; value += Number(step ?? 1)) values.add(value)
   }
+
   return values
 }
 
@@ -67,11 +71,13 @@ function parseWeekdays(text: string): ReadonlySet<number> | undefined {
   for (const item of text.toLowerCase().split(',')) {
     const [from, to = from, ...more] = item.split('..').map(weekday)
     if (from === undefined || to === undefined || more.length > 0) return undefined
+
     for (let day = from; ; day = (day + 1) % 7) {
       days.add(day)
       if (day === to) break
     }
   }
+
   return days
 }
 
@@ -87,6 +93,7 @@ function readFields(
     if (values === undefined) return undefined
     if (values !== null) fields[key] = values
   }
+
   return fields
 }
 
@@ -99,6 +106,7 @@ function parseDate(text: string): Fields | undefined {
       ['days', DAY],
     ])
   }
+
   return parts.length === 2
     ? readFields(parts, [
         ['months', MONTH],
@@ -119,6 +127,7 @@ function parseTime(text: string): Fields | undefined {
       ],
     )
   }
+
   if (parts.length > 3) return undefined
   return readFields([...parts, '0'].slice(0, 3), [
     ['hours', HOUR],
@@ -135,6 +144,7 @@ export function parseCalendarEvent(text: string): Result<CalendarEvent, string> 
   const special = SPECIALS[text.trim().toLowerCase()]
   const words = (special ?? text).trim().split(/\s+/)
   if (words[0] === '') return err(text)
+
   const rest = (): string => text.trim().slice(text.trim().length - words.join(' ').length)
   let event: Fields = {}
   const days = parseWeekdays(words[0]!)
@@ -142,11 +152,13 @@ export function parseCalendarEvent(text: string): Result<CalendarEvent, string> 
     event.weekdays = days
     words.shift()
   }
+
   const date = words[0] === undefined || words[0].includes(':') ? undefined : parseDate(words[0])
   if (date !== undefined) {
     event = {...event, ...date}
     words.shift()
   }
+
   const time = words[0] === undefined ? parseTime('0:0:0') : parseTime(words[0])
   if (time === undefined || words.length > 1) return err(rest())
   return ok({...event, ...time})

@@ -39,6 +39,7 @@ export const systemClock: Clock = {
         signal?.removeEventListener('abort', done)
         resolve()
       }
+
       // A deadline may already have passed, and Bun prints a warning for a negative delay.
       const timer = setTimeout(done, Math.max(0, milliseconds))
       signal?.addEventListener('abort', done)

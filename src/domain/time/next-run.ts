@@ -17,6 +17,7 @@ export function nextRun(event: CalendarEvent, after: number, offset = 0): number
   const firstDay = Math.floor(local / DAY)
   for (let day = firstDay; day < firstDay + HORIZON_DAYS; day++) {
     if (!matchesDay(event, day)) continue
+
     const seconds = firstTime(event, day === firstDay ? local - day * DAY : 0)
     if (seconds !== undefined) return day * DAY + seconds - offset
   }
@@ -44,6 +45,7 @@ function firstTime({hours, minutes, seconds}: CalendarEvent, from: number): numb
     }
 
     if (minutes && !minutes.has(minute % 60)) continue
+
     for (let second = Math.max(0, from - minute * 60); second < 60; second++) {
       if (seconds?.has(second) ?? true) return minute * 60 + second
     }

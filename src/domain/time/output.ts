@@ -25,6 +25,7 @@ export function withCreatedAt<T extends {readonly time?: string}>(record: T): Wi
 export function withWholeSeconds<T>(value: T): T {
   if (typeof value === 'string') return value.replace(TIME, '$1Z') as T
   if (typeof value !== 'object' || value === null || value instanceof Advice) return value
+
   const entries: [string, unknown][] = Object.entries(value)
   const converted = entries.map(([key, field]) => [key, VERBATIM_FIELD.test(key) ? field : withWholeSeconds(field)])
   if (converted.every(([, field], index) => field === entries[index]?.[1])) return value

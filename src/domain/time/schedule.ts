@@ -16,12 +16,14 @@ export function isSchedule(text: string): boolean {
 export function nextScheduled(text: string, after: number, timeZone: string): number | undefined {
   const event = parseCalendarEvent(text)
   if (event.isOk()) return zonedNextRun(event.value, after, timeZone)
+
   const next = cronOf(text, timeZone)?.nextRun(new Date(after * 1000))
   return next ? next.getTime() / 1000 : undefined
 }
 
 function cronOf(text: string, timezone: string): Cron | undefined {
   if (!CRON.test(text.trim())) return undefined
+
   try {
     return new Cron(text.trim(), {paused: true, timezone})
   } catch {

@@ -13,6 +13,7 @@ export function suspendCounter(): () => number {
     const now = Date.now()
     if (lastBeat === undefined) setInterval(beat, HEARTBEAT_MS).unref()
     else suspendedMs += Math.max(0, now - lastBeat - MAX_GAP_MS)
+
     lastBeat = now
     return suspendedMs
   }

@@ -35,6 +35,7 @@ export async function withTimeLimit<T>(
   const late = (): void => end.abort(new DOMException('timed out', 'TimeoutError'))
   const timer = countDown(timeoutMs, late).unref()
   if (other?.aborted === true) follow()
+
   other?.addEventListener('abort', follow)
   try {
     return await work(end.signal)

@@ -21,6 +21,7 @@ export async function until<T>(
     if (found !== undefined) return found
     if (signal?.aborted !== true) {
       if (awakeTime(clock) >= deadline) return late('timeout')
+
       await clock.sleep(typeof pauseMs === 'number' ? pauseMs : pauseMs(polls), signal)
     }
 

@@ -16,6 +16,7 @@ export function zonedNextRun(event: CalendarEvent, after: number, timeZone: stri
   const offset = offsetAt(after, clock)
   const next = nextRun(event, after, offset)
   if (next === undefined) return undefined
+
   // Local time of the run. The offset at that time may differ from the present one.
   const shown = next + offset
   const offsets = [offset, offsetAt(next - DAY, clock), offsetAt(next + DAY, clock)]

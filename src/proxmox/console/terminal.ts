@@ -46,8 +46,10 @@ export async function joinTerminal(
   let answer: Buffer | undefined = Buffer.alloc(0)
   const channel = await open((bytes) => {
     if (answer === undefined) return onOutput(bytes)
+
     answer = Buffer.concat([answer, bytes])
     if (answer.length < ACCEPTED.length) return undefined
+
     const [said, rest] = [answer.subarray(0, ACCEPTED.length).toString('latin1'), answer.subarray(ACCEPTED.length)]
     answer = undefined
     accept(said === ACCEPTED)

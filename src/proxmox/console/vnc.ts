@@ -61,6 +61,7 @@ export async function captureScreen(
   const interrupt = (): void => stop(fail('interrupted', 'interrupted'))
   const timer = setTimeout(timeOut, TIMEOUT_SECONDS * 1000)
   if (signal?.aborted) interrupt()
+
   signal?.addEventListener('abort', interrupt)
 
   const reader = new ByteReader(incoming)
@@ -79,11 +80,13 @@ export async function captureScreen(
 async function logIn(reader: ByteReader, channel: VncChannel, password: Secret): Promise<void> {
   const version = await reader.read(VERSION.length)
   if (version.toString('latin1') !== VERSION) throw new Error('the server does not use VNC protocol 3.8')
+
   await channel.send(version)
 
   const methodCount = (await reader.read(1)).readUInt8()
   const methods = await reader.read(methodCount)
   if (!methods.includes(VNC_AUTHENTICATION)) throw new Error('the server offers no VNC password login')
+
   await channel.send(Buffer.from([VNC_AUTHENTICATION]))
   await channel.send(vncResponse(password.reveal(), await reader.read(16)))
   const status = (await reader.read(4)).readUInt32BE()
@@ -104,6 +107,7 @@ async function readScreen(reader: ByteReader, channel: VncChannel): Promise<Bitm
       const {encoding, height, width, x, y} = parseRectangle(await reader.read(12))
       if (encoding === ENCODING.desktopSize) {
         if (++resizes > MAX_RESIZES) throw new Error('the screen keeps changing its size')
+
         frame = new Frame(width, height)
       } else if (encoding === ENCODING.raw) {
         checkSize(width, height)
@@ -124,6 +128,7 @@ async function nextUpdate(reader: ByteReader): Promise<number> {
     if (type === MESSAGE.update) return (await reader.read(3)).readUInt16BE(1)
     if (type === MESSAGE.bell) continue
     if (type !== MESSAGE.clipboard) throw new Error(`the server sent the unknown VNC message ${type}`)
+
     await reader.read(3)
     await skipText(reader)
   }
@@ -132,6 +137,7 @@ async function nextUpdate(reader: ByteReader): Promise<number> {
 async function skipText(reader: ByteReader): Promise<void> {
   const length = (await reader.read(4)).readUInt32BE()
   if (length > MAX_TEXT_BYTES) throw new Error(`the server announced a text of ${length} bytes`)
+
   await reader.read(length)
 }
 
@@ -184,6 +190,7 @@ class Frame implements Bitmap {
   /** Ignores pixels outside the screen, because QEMU rounds widths up to a multiple of 16. */
   paintRow(x: number, y: number, pixels: Buffer): void {
     if (y >= this.height) return
+
     const visible = Math.min(pixels.length / 4, this.width - x)
     for (let column = 0; column < visible; column++) {
       const index = y * this.width + x + column
@@ -191,6 +198,7 @@ class Frame implements Bitmap {
       this.rgb[index * 3 + 1] = pixels[column * 4 + 1]!
       this.rgb[index * 3 + 2] = pixels[column * 4]!
       if (this.#painted[index] === 0) this.#missing--
+
       this.#painted[index] = 1
     }
   }

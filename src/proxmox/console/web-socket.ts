@@ -51,6 +51,7 @@ export function openChannel(request: ChannelRequest): Promise<ChannelOutcome> {
     opening.settle = (outcome) => {
       clearTimeout(timer)
       for (const signal of signals) signal?.removeEventListener('abort', abort)
+
       resolve(outcome)
     }
 
@@ -137,6 +138,7 @@ class Opening {
   #problemOf(error: NodeJS.ErrnoException): ExchangeProblem {
     if (this.#given) return this.#given
     if (error instanceof DialError) return error.problem
+
     const code = error.code === undefined ? {} : {code: error.code}
     if (!this.sent) return {kind: 'not-connected', reason: 'closed', ...code}
     if (/handshake has timed out/.test(error.message)) return {kind: 'lost', reason: 'timeout'}
@@ -170,6 +172,7 @@ class OpenChannel implements Channel {
       this.#alive = true
       const taken = onMessage(data as Buffer)
       if (!taken) return
+
       webSocket.pause()
       void taken.finally(() => webSocket.resume())
     })

@@ -65,6 +65,7 @@ export class GrantRepository extends Repository {
     if (type === 'group') {
       return requestRows('list the groups', () => this.api.access.groups.$get()).map(namesAt('groupid'))
     }
+
     return this.users().map((users) =>
       type === 'user'
         ? namesAt('userid')(users)

@@ -146,6 +146,7 @@ export class HaRepository extends Repository {
   deleteRule(name: string, members: readonly HaMember[], hasRules: boolean): ResultAsync<void, Failure> {
     const what = `delete the HA rule "${name}"`
     if (hasRules) return requestChange(what, () => this.rulesPath().$(name).$delete())
+
     const {groups, resources} = this.api.cluster.ha
     return ResultAsync.combine(
       members
@@ -167,6 +168,7 @@ function memberFrom(row: Fields): HaMember | undefined {
   const sid = asText(row['sid']) ?? ''
   const [vmid] = readHaResources(sid)
   if (vmid === undefined) return undefined
+
   const group = asText(row['group'])
   const failback = row['failback']
   return {

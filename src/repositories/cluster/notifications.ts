@@ -38,6 +38,7 @@ function hasRecipient(target: Fields, users: readonly Fields[]): boolean {
     const user = users.find(({userid}) => userid === id)
     return user === undefined || isRealAddress(asText(user.email) ?? '')
   }
+
   return textsOf(target.mailto).some(isRealAddress) || textsOf(target['mailto-user']).some(mayHaveAddress)
 }
 

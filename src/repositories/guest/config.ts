@@ -177,6 +177,7 @@ function settingsFrom(fields: readonly PendingField[]): GuestSettings {
     }
 
     if (value !== undefined) now[key] = value
+
     const after = asText(pending) ?? (deleted ? undefined : value)
     if (after !== undefined) next[key] = after
   }

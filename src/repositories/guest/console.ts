@@ -108,6 +108,7 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
       ) {
         return failAsync('protocol-error', `Cannot open ${what}: the server's answer contains no terminal`)
       }
+
       const address = {endpoint, path, port, user, ticket: new Secret(ticket)}
       const password = asText(row.password)
       return okAsync({what, upid, user, address, ...(password !== undefined && {password: new Secret(password)})})

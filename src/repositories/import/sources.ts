@@ -24,6 +24,7 @@ export class ImportSourceRepository extends VolumeApi {
       rows.flatMap((row): Omit<ImportSource, 'nodes'>[] => {
         const volume = asText(row.volid) ?? ''
         if (!volume.startsWith(`${storage}:`)) return []
+
         const file = volume.slice(volume.lastIndexOf('/') + 1)
         if (row.format === 'vmx') return [{kind: 'esxi', name: asText(row.name) ?? file, storage, volume}]
         if (row.format !== 'ova' && row.format !== 'ovf') return []

@@ -103,6 +103,7 @@ function conditionFrom({attributes, text}: Fields): DiskCondition {
     const found = /^\d[\d,]*/.exec((row === undefined ? line.exec(lines)?.[1] : asText(row.raw)) ?? '')
     return found === null ? undefined : Number(found[0].replaceAll(',', ''))
   }
+
   return defined({
     celsius: value(['194', '190'], /^(?:Current Drive )?Temperature:\s+(\d+) C/m),
     hours: value(['9'], /^(?:Power On Hours:|Accumulated power on time, hours:minutes)\s*(\d[\d,]*)/m),

@@ -186,6 +186,7 @@ function certificateFrom(node: string, row: Fields): NodeCertificate {
     const seconds = asNumber(value)
     return seconds === undefined ? undefined : new Date(seconds * 1000).toISOString()
   }
+
   return defined({
     node,
     file: asText(row.filename) ?? '',

@@ -55,6 +55,7 @@ export class ReleaseSchema {
   private objections({method, parameters, path}: EntryRequest): [string, string][] {
     const found = this.#schema.match(method.toUpperCase(), path.replaceAll('%2F', '/'))
     if (found === undefined) return []
+
     // Only the server knows its custom CPU models, so any name is accepted.
     const context = {customCpuModels: {has: () => true}}
     const checked = validateParameters(found.method, {...found.pathParams, ...parameters}, context)
@@ -104,6 +105,7 @@ export class ClusterReader {
       const granted = (Object.values(answer)[0] ?? {}) as Values
       const isGranted = (privilege: string) => (below ? Number(granted[privilege]) === 1 : privilege in granted)
       if (privileges.some(isGranted)) return okAsync(undefined)
+
       const hint = prose`To grant it: ${homelab`proxmox acl add ${path} --role PVEAuditor`}, with --user or --token`
       return failAsync('permission', `this login lacks ${privileges[0]} on ${path}`, {hint})
     })

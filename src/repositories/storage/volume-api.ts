@@ -107,14 +107,17 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
         const isStalled = await this.isStalled(node)
         if (isStalled.isErr()) return err(isStalled.error)
         if (isStalled.value) return ifStalled()
+
         watch.clear(node)
       }
 
       const answer = await send()
       if (answer.isOk() || !isUnanswered(answer.error)) return answer
+
       watch.suspect(node, storage)
       return (await this.isStalled(node).unwrapOr(false)) ? ifStalled() : answer
     }
+
     return new ResultAsync(watch.inTurn(node, storage, ask))
   }
 
@@ -126,8 +129,10 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
       const rows = yield* listed
       const reported = rows.find((row) => row.node === node)
       if (reported?.status === 'unknown') return ok(true)
+
       const reportedSeconds = asNumber(reported?.uptime)
       if (reportedSeconds === undefined) return ok(false)
+
       const live = await new NodeRepository(connection).status(node).unwrapOr(undefined)
       return ok((live?.uptimeSeconds ?? 0) - reportedSeconds > MAX_STATUS_AGE_SECONDS)
     })

@@ -52,6 +52,7 @@ export class CommandAccess extends Service {
         const grants: string[] = []
         for (const line of lines) {
           if (usesSeed(line)) grants.push(...seedGrants(seedStorage, release))
+
           const derived = grantsByRule(line, release)
           if (derived !== undefined) {
             grants.push(...derived)
@@ -117,7 +118,9 @@ export class CommandAccess extends Service {
     if (reason === 'privilege-missing') {
       return this.withGrant(failed, {path: path as string, privileges: privileges as string[]}, grantee)
     }
+
     if (reason !== 'forbidden' || line === undefined) return failed
+
     // Some refusals do not name the missing privilege, so the known privileges of the command are checked.
     const checked = await this.check(line, []).unwrapOr([])
     const denied = checked.filter(({granted}) => !granted)
@@ -125,6 +128,7 @@ export class CommandAccess extends Service {
     const [first, ...others] = missing
     if (first === undefined) return failed
     if (others.length === 0 && first.privileges.length === 1) return this.withGrant(failed, first, grantee)
+
     const list = missing.map((gap) => `${gap.privileges.join(', ')} on ${gap.path}`).join('; ')
     const command = homelab`auth role ${[line.command, ...flagsToRepeat(line)].join(' ')} ${grantFlag(grantee)}`
     return {
@@ -164,6 +168,7 @@ function grantsByRule(line: CommandLine, release: string): readonly string[] | u
   if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
   if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
   if (line.newGuests === undefined) return backupGrants(line, release)
+
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
   return line.newGuests.flatMap((settings) => creationGrants(type, settings, release))
 }
@@ -183,6 +188,7 @@ function isForNewGuest({command, options}: CommandLine, privilege: string): bool
  */
 function flagsToRepeat({args, newGuests, options}: CommandLine): readonly string[] {
   if (newGuests === undefined) return options
+
   const kept = args.flatMap((word, index) => {
     if (/^(?:-f|--file|--class)$/.test(word)) return [word, shellWord(args[index + 1] ?? '')]
     return /^(?:-f.|--file=|--class=)/.test(word) ? [shellWord(word)] : []
@@ -198,5 +204,6 @@ function unknownPrivilegesHint(command: string): string {
   if (/^proxmox (apply|undo)$/.test(command)) {
     return 'The required privileges depend on the changes. The role Administrator on / covers all kinds of resources'
   }
+
   return 'run the command: if it is refused, the error names the missing privilege'
 }

@@ -103,6 +103,7 @@ const isSame = (a: Grant, b: Grant): boolean =>
 
 function missing(noun: string, name: string, known: readonly string[]) {
   if (known.includes(name)) return
+
   const near = closest(name, known)
   return fail('not-found', `${noun} "${name}" not found`, {
     hint: prose`${near === undefined ? '' : `Did you mean "${near}"? `}See: ${homelab`proxmox ${noun} list`}`,

@@ -80,6 +80,7 @@ export class AccessService extends Service {
         failed.kind === 'already-exists' && number < MAX_TOKEN_NUMBER ? attempt(number + 1) : errAsync(failed),
       )
     }
+
     return attempt(1)
   }
 

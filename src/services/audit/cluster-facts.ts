@@ -73,6 +73,7 @@ export class ClusterFactsReader {
     for (const {node, reason, storage} of unseen) {
       this.#skipped.push({check: `backups on ${storage} of ${node}`, reason})
     }
+
     const seesAllGuests = this.#require('guests that are hidden from this login', '/vms', 'VM.Audit')
     const seesAllStorages = this.#require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
     const limited = new Set(backups.filter(({detailsHidden}) => detailsHidden).map(({storage}) => storage))

@@ -54,6 +54,7 @@ export class GuestFactsReader {
       ),
     )
     if (answer.isErr()) return {...unread, failure: answer.error}
+
     const config = answer.value
     const controllers = await this.requests.send(guest.node, async () =>
       ok(await passedThroughControllers(pve, guest, config)),
@@ -104,6 +105,7 @@ export class GuestFactsReader {
       older.find((backup) => timeOf(backup) < deletedMs || this.#isFromElsewhere(backup)) ??
       older.find(({notes}) => notes !== candidates[0]?.notes)
     if (suspect !== undefined && foreign.size === 0) await inspect(suspect)
+
     await searchLeftOutDisks(guest, config, candidates, inspect)
     return {
       backups: listed.filter((backup) => !foreign.has(backup)).map((backup) => inspected.get(backup) ?? backup),
@@ -115,12 +117,14 @@ export class GuestFactsReader {
   async #ofEarlierGuests(guest: Guest, config: GuestConfig, early: readonly Backup[]): Promise<readonly Backup[]> {
     const newest = early.find((backup) => isUsable(backup))
     if (newest === undefined || uidOf(config) === undefined) return early
+
     const {saved = {}} = await this.#inspect(newest, guest)
     return haveSameUid(config, saved) === true ? [] : early
   }
 
   async #inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {
     if (backup.detailsHidden) return backup
+
     // Asking the guest's own node spreads the work over the cluster.
     const isOnOwnNode = this.facts.usage.some(
       ({available, node, storage}) => available && node === guest.node && storage === backup.storage,
@@ -142,6 +146,7 @@ async function searchLeftOutDisks(
   let wanted = [...leftOutDisks(type, config), ...unsavedDisks(type, config, newest ?? config)]
   for (const backup of sampleOf(backups)) {
     if (wanted.length === 0) return
+
     const {saved, unreadable} = await inspect(backup)
     if (unreadable !== undefined && isOutcomeUnknown(unreadable)) return
     if (saved !== undefined && isSameGuest(type, config, saved)) {

@@ -20,8 +20,10 @@ export class AuditRequests {
   send<T>(node: string, request: () => PromiseLike<Result<T, Failure>>): Promise<Result<T, Failure>> {
     return this.#limit.run(node, async () => {
       if (this.signal?.aborted) return fail('interrupted', 'the audit was interrupted')
+
       const lastTimeout = this.#timeouts.get(node)?.[MAX_TIMEOUTS - 1]
       if (lastTimeout !== undefined) return err(lastTimeout)
+
       const result = await within(request(), this.timeoutMs)
       const isLate = result.isErr() && result.error.kind === 'timeout'
       this.#timeouts.set(node, isLate ? [...(this.#timeouts.get(node) ?? []), result.error] : [])

@@ -32,6 +32,7 @@ export async function storageServers(
   const unknown: Guest[] = []
   for (const {config, guest} of audited) {
     if (config === undefined || guest.status !== 'running') continue
+
     const nics = parseNics(guest.type, config)
     match(guest, nics)
     const canTell = guest.type === 'lxc' || config['agent'] !== undefined
@@ -41,6 +42,7 @@ export async function storageServers(
   if (!facts.backups.some(({storage}) => !servers.has(storage) && remote.some((other) => other.storage === storage))) {
     return servers
   }
+
   const repository = pve.repository(AddressRepository)
   const likelihood = ({name = ''}: Guest) => Number(LIKELY_SERVER.test(name))
   const asked = unknown.sort((a, b) => likelihood(b) - likelihood(a)).slice(0, MAX_ASKED)

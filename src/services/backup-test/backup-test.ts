@@ -108,6 +108,7 @@ export class BackupTestService extends Service {
     for (const claim of this.options.claims.abandoned()) {
       if (await this.cleanUp(claim).unwrapOr(false)) deleted.push(claim.vmid)
     }
+
     return deleted
   }
 
@@ -116,9 +117,11 @@ export class BackupTestService extends Service {
     const {node, storage} = this.options
     const found = await this.pve.service(SubjectService).find(choice)
     if (found.isErr()) return err(found.error)
+
     const {facts, subjects} = found.value
     const unknown = storage === undefined ? undefined : unknownStorage(storage, facts.usage)
     if (unknown !== undefined) return err(unknown)
+
     const known =
       node === undefined
         ? ok()
@@ -146,6 +149,7 @@ export class BackupTestService extends Service {
     const isNodeUnfit = plan.isErr() && ['no-capacity', 'node-offline', 'refused'].includes(plan.error.kind)
     const isShrunk = plan.isOk() && plan.value.lessMemory !== undefined
     if (!mayMove || !(isNodeUnfit || isShrunk)) return {subject, plan}
+
     const elsewhere = await this.planOn(subject, undefined)
     const memoryOf = (planned: PlannedTest['plan']) => (planned.isOk() ? planned.value.prepared.plan.memoryBytes : 0)
     return {subject, plan: isNodeUnfit || memoryOf(elsewhere) > memoryOf(plan) ? elsewhere : plan}
@@ -157,6 +161,7 @@ export class BackupTestService extends Service {
     more: Pick<TestGuestRequest, 'isSilent' | 'vmid'> = {},
   ): Promise<Result<TestGuestPlan, Failure>> {
     if (backup.isErr()) return err(backup.error)
+
     const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
     const {shared, sizeBytes, verified, volume} = backup.value
     const earlier = currentTest(this.options.earlierTests?.filter((test) => test.vmid === guest.vmid) ?? [])
@@ -188,11 +193,13 @@ export class BackupTestService extends Service {
     const isShared = (name: string): boolean => facts.usage.some(({shared, storage}) => shared && storage === name)
     const enqueue = async ({plan, subject}: PlannedTest): Promise<BackupTest> => {
       if (plan.isErr()) return this.resultOf(subject, verdictOf(plan.error))
+
       const {node, plan: restore} = plan.value.prepared
       const test = () => this.test(subject, node, reserved)
       const usesShared = restore.storages.some(({storage}) => isShared(storage))
       return nodeQueue.run(node, () => (usesShared ? sharedQueue.run('shared', test) : test()))
     }
+
     return Promise.all(
       planned.map(async (next) => {
         const test = await enqueue(next)
@@ -207,6 +214,7 @@ export class BackupTestService extends Service {
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
     if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
+
     const originalAnswers = await pingOriginal(this.pve, subject.guest, subject.homeNode)
     const claimed = await this.claim(subject, node, reserved, originalAnswers === false)
     const afterFailure = (failed: Failure) =>
@@ -225,6 +233,7 @@ export class BackupTestService extends Service {
       isKept = keep
       if (keep) claims.remove(claim)
     }
+
     const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
     const hasBooted = hasBootedBefore(this.options.earlierTests ?? [], describe(subject))
     const options = {...this.options, hasBootedBefore: hasBooted, onIsolated, originalAnswers, waitOptions}
@@ -238,6 +247,7 @@ export class BackupTestService extends Service {
     const hasEnded = !isInterrupted()
     if (!isKept || !hasEnded) {
       if (hasEnded && lingerMs > 0) await this.clock.sleep(lingerMs, waitOptions.signal)
+
       const cleaned = await this.cleanUp({...claim, upid: restore.upid})
       if (cleaned.isOk()) reserved.delete(vmid)
       else trial.warnings.push(`the test guest ${vmid} was not deleted`)
@@ -266,6 +276,7 @@ export class BackupTestService extends Service {
   ): Promise<Result<{readonly claim: Claim; readonly plan: TestGuestPlan}, Failure>> {
     const chosen = await this.pve.service(TestVmidService).reserve(this.options.vmids ?? TEST_VMIDS, node, reserved)
     if (chosen.isErr()) return err(chosen.error)
+
     const vmid = chosen.value
 
     const planned = await this.planOn(subject, node, {isSilent, vmid})
@@ -287,14 +298,17 @@ export class BackupTestService extends Service {
       const onTask = (upid: string | undefined): void => {
         options.onTask?.(upid)
         if (upid === undefined || progress.upid !== undefined) return
+
         progress.upid = upid
         const saved = this.options.claims.add({...claim, upid})
         ignoreFailure(saved, 'the next run waits for the task instead of stopping it')
       }
+
       return plan.restore({...options, onTask}).orTee((failed) => {
         if (isVmidTaken(failed)) progress.conflict = failed
       })
     }
+
     return {...plan, restore}
   }
 
@@ -336,12 +350,14 @@ function failureHint({backup, older}: Subject): Prose | undefined {
 
 function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {
   if (backup.isErr()) return guest
+
   const {sizeBytes, time, uploaded, volume} = backup.value
   return {...guest, backup: {volume, time, ...defined({sizeBytes, uploaded})}}
 }
 
 function previewOf({plan: planned, subject}: PlannedTest): TestPreview {
   if (planned.isErr()) return {...describe(subject), ...verdictOf(planned.error)}
+
   const {node, plan, request} = planned.value.prepared
   return {
     ...describe(subject),
@@ -355,6 +371,7 @@ function previewOf({plan: planned, subject}: PlannedTest): TestPreview {
 function bandwidthWarnings(planned: readonly PlannedTest[]): string[] {
   const isIgnored = planned.some(({plan}) => {
     if (plan.isErr()) return false
+
     const {backup, request, type} = plan.value.prepared
     return Boolean(request.bandwidthKib) && type === 'qemu' && parseBackupVolume(backup.volume)?.server === true
   })

@@ -44,8 +44,10 @@ export class TestCleanupService extends Service {
       const guest: Guest = {vmid, type, node, status: 'unknown', template: false, tags: []}
       // A login that is limited to a pool is refused the configuration of a guest that does not exist.
       if (yield* cluster.isFree(vmid)) return ok(false)
+
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
+
       const config = read.value
       const tags = parseTags(String(config['tags'] ?? ''))
       const isLabeled =

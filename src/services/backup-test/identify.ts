@@ -11,6 +11,7 @@ const TIMEOUT_MS = 5000
  */
 export async function identifyCluster(pve: Pve, record: TestRecord | undefined, timeoutMs = TIMEOUT_MS): Promise<void> {
   if (record === undefined) return
+
   const certificates = await within(pve.repository(NodeInfoRepository).certificates('localhost'), timeoutMs).unwrapOr(
     [],
   )

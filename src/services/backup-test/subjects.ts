@@ -74,6 +74,7 @@ function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts)
   if (newest === undefined) {
     const skipped = unlisted.find(({isSkipped}) => isSkipped)
     if (skipped !== undefined) return {...subject, backup: err(skippedBackups(skipped))}
+
     const hint = sentences(
       prose`To make one: ${homelab`proxmox backup run ${guest.vmid}`}`,
       foreign[0] &&
@@ -100,6 +101,7 @@ function subjectOf(backup: Backup, {audited, backups}: AuditFacts): Result<Subje
   }
 
   if (uploaded) return ok({guest: guestRef({type, vmid}), backup: ok(backup)})
+
   const owner = audited.find((facts) => facts.backups.some((own) => own.volume === volume))
   const older = (owner?.backups ?? backups).find(
     (other) => other.vmid === vmid && other.type === type && other.time < time && isUsable(other),

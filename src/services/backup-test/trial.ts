@@ -67,12 +67,15 @@ function hintOf(failed: Failure): Prose | undefined {
   if (details?.reason === 'root-only') {
     return 'Log in as root@pam with a password. Otherwise, a VM needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
   }
+
   if (NO_MEMORY.test([message, ...taskLog].join('\n'))) {
     return 'Stop other guests, or choose another node with --node. --memory-ceiling sets the percentage of memory that may be in use, e.g. 120'
   }
+
   if (kind === 'no-capacity' || details?.rejected !== undefined) {
     return 'Choose another storage with --storage or another node with --node, or free up space'
   }
+
   if (upid === undefined) return hint
   return kind === 'timeout'
     ? 'Allow more time with --timeout'
@@ -121,6 +124,7 @@ export class Trial extends Service {
       const status = await this.guests.status(guest).unwrapOr(undefined)
       return task.result ?? (status === 'running' ? ok({...guest, status}) : undefined)
     }
+
     const running = await until(poll, {clock, late: () => restoring, pauseMs: PAUSE_MS, signal})
     if (running.isErr()) return verdictOf(running.error)
 
@@ -129,6 +133,7 @@ export class Trial extends Service {
     // Only the end of the task tells a damaged backup from a VM that has stopped for another reason.
     const hasStopped = (await this.guests.status(guest).unwrapOr('stopped')) === 'stopped'
     if (!hasStopped) end.abort()
+
     const restored = await restoring
     return restored.isErr() && restored.error.kind !== 'interrupted' ? verdictOf(restored.error) : verdict
   }
@@ -156,9 +161,11 @@ export class Trial extends Service {
 
     const isolated = await testGuests.isolate(guest)
     if (isolated.isErr()) return {...verdictOf(isolated.error), result: 'skipped'}
+
     this.removed.push(...isolated.value.removed)
     this.warnings.push(...isolated.value.warnings)
     if (options.waitOptions.signal?.aborted === true) return INTERRUPTED
+
     options.onIsolated()
 
     const startedMs = this.clock.now()
@@ -184,6 +191,7 @@ export class Trial extends Service {
     if (evidence.isOk() && evidence.value === SWITCHED_OFF) return this.switchedOff(guest)
 
     if (evidence.isOk()) await this.warnOfFailedUnits(guest, evidence.value)
+
     const verdict = evidence.isOk() ? await this.runChecks(guest, evidence.value) : this.notBooted(evidence.error, boot)
     if (guest.type === 'qemu') await this.takeScreenshot(guest)
     return verdict
@@ -204,6 +212,7 @@ export class Trial extends Service {
     const started = keep === true ? await this.testGuests.start({...vm, status: 'stopped'}) : ok()
     if (started.isErr()) this.warnings.push(`the test guest was not started again: ${started.error.message}`)
     if (checks.length === 0) return {result: 'booted', reason: SWITCHED_OFF}
+
     const reason = `${SWITCHED_OFF}, but the checks could not run: no guest agent answered`
     return {result: 'unconfirmed', reason, hint: 'Install the QEMU guest agent in the VM'}
   }
@@ -215,10 +224,12 @@ export class Trial extends Service {
     if (wasAsked && originalAnswers === true) {
       return this.bootFailure(`${message}, although the agent of the original answers`)
     }
+
     // The earlier backup may have passed only because of the power button.
     if (wasAsked && hasBootedBefore === true && (wasPressed || this.guest.type === 'lxc')) {
       return this.bootFailure(`${message}, although an earlier backup booted`)
     }
+
     return {...this.bootFailure(message), result: 'unconfirmed', ...defined({hint})}
   }
 
@@ -232,8 +243,10 @@ export class Trial extends Service {
   private async warnOfFailedUnits(guest: Guest, evidence: string): Promise<void> {
     // A crash loop does not make systemd degraded, so a running one is asked too.
     if (guest.type === 'lxc' && !evidence.startsWith('systemd ')) return
+
     const failed = await this.testGuests.failedUnits(guest, this.options.waitOptions.signal, this.options.bootTimeoutMs)
     if (failed === undefined) return
+
     this.observed.failedUnits = failed
     if (failed.length > 0) this.warnings.push(failedUnitsWarning(failed))
   }
@@ -276,9 +289,11 @@ export class Trial extends Service {
       const executed = await this.testGuests.execute(guest, check.script, options.bootTimeoutMs)
       const ran = executed.andThen((output) => check.judge(output))
       if (ran.isOk()) return ran
+
       last = ran.error
       return hasCheckFailed(last) || last.details?.reason === 'agent-not-answering' ? undefined : ran
     }
+
     const deadline = awakeTime(clock) + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
     return until(poll, {
       clock,

@@ -18,6 +18,7 @@ export class TestVmidService extends Service {
     for (;;) {
       const vmid = freeVmid({first: start, last}, reserved) ?? freeVmid(span, reserved)
       if (vmid === undefined) return fail('refused', `no VMID from ${first} to ${last} is free`)
+
       reserved.add(vmid)
 
       const checked = await this.cluster.checkNewVmid(vmid)

@@ -130,16 +130,21 @@ export class BackupChangeService extends Service {
     const {node, storage, volume} = backup
     const now = await this.listed(backup)
     if (now.isErr()) return err(now.error)
+
     const {protected: isProtected} = now.value ?? backup
     if (isGuarded({...backup, protected: isProtected})) return err(protectedBackup(volume))
+
     const freed = isProtected ? await this.protect(backup, false) : ok(undefined)
     if (freed.isErr()) return err(freed.error)
+
     const sent = await this.backups.delete(node, storage, volume)
     if (sent.isErr() && sent.error.kind !== 'outcome-unknown') return err(sent.error)
+
     const upid = sent.unwrapOr(undefined)
     const task =
       upid === undefined ? ok(undefined) : await this.tasks.waitOk(upid, `deletion of ${volume}`, waitOptions)
     if (task.isErr()) return err(task.error)
+
     const after = await this.listed(backup)
     if (sent.isErr() && after.unwrapOr(backup) !== undefined) return err(sent.error)
     return after.andThen((left) =>

@@ -37,6 +37,7 @@ export class BackupStorages extends Service {
       for (const state of yield* pve.repository(NodeStorageRepository).list(node, ['backup'])) {
         const isFull = state.freeBytes === 0 && state.type !== 'pbs'
         if (!state.enabled || !state.active || isFull || state.mayHang) continue
+
         const path = `/storage/${state.storage}`
         const granted = yield* pve.repository(AccessRepository).permissions(path)
         if (Object.hasOwn(granted[path] ?? {}, 'Datastore.AllocateSpace')) writable.push(state)
@@ -53,6 +54,7 @@ export class BackupStorages extends Service {
   async choose(guest: Guest, request: BackupRequest): Promise<Result<StorageChoice, Failure>> {
     const states = await this.writable(guest.node)
     if (states.isErr()) return err(states.error)
+
     const writable = states.value.toSorted((a, b) => rankRisk(a) - rankRisk(b))
     const configured = await this.nodeDefault(guest.node)
     const listed = await this.pve.repository(JobRepository).list()
@@ -83,6 +85,7 @@ export class BackupStorages extends Service {
         `--prune is ignored, because it could delete a job's backups. To prune anyway, add: --storage ${shellWord(storage)}`,
       )
     }
+
     const unknownJobs = listed.isErr() ? ' (the backup jobs cannot be read)' : ''
     const reason = reasonFor(chosen, job?.id, ofNode.includes(storage)) + unknownJobs
     return ok({

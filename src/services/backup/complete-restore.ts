@@ -64,6 +64,7 @@ export class RestoreCompletion extends Service {
       if (detached.length > 0 && warnings.length === 0 && prepared.plan.parameters['description'] === undefined) {
         await set(saved.description === undefined ? {delete: 'description'} : {description: saved.description})
       }
+
       for (const [key, storage] of misplaced) {
         const volumes = prepared.space.volumes.filter((volume) => volume.storage === storage)
         const guard = new PoolGuard(pve, {node: guest.node, type: guest.type, volumes}, options)

@@ -76,9 +76,11 @@ export function planBackupDownload(
     const notes = withoutUploadMark((yield* pve.service(BackupChangeService).show(backup)).notes)
     const {sizeBytes} = yield* measureArchive(shellOver(pipe), backup)
     if (sizeBytes === 0) return fail('not-found', `${volume} is empty or missing on ${node}`)
+
     const local = yield* localFile(name)
     const {exists, freeBytes = Infinity, path, storedBytes} = local
     if (exists && storedBytes !== sizeBytes) return otherContent(path)
+
     const neededBytes = sizeBytes - storedBytes
     if (neededBytes > freeBytes) {
       return fail('no-capacity', `${path} needs ${formatSize(neededBytes)}, but ${formatSize(freeBytes)} are free`, {
@@ -127,10 +129,12 @@ function receive(
         report(position - resumedBytes)
       })
     }
+
     const read = await readFrom(pipe, download, resumedBytes, {onOutput, signal: options.signal})
     if (options.signal?.aborted === true && !local.exists) {
       return fail('interrupted', `interrupted; the data so far is kept in ${path}.part`, {hint: CONTINUE})
     }
+
     if (read.isErr() && read.error.kind !== 'check-failed') {
       return err({
         ...read.error,
@@ -141,6 +145,7 @@ function receive(
 
     if (read.isOk() && position === sizeBytes && hash.digest('hex') === read.value) return read
     if (local.exists) return otherContent(path)
+
     yield* local.discard()
     return fail('check-failed', `the download of ${volume} has the wrong checksum, and was deleted`, {
       hint: 'Run the command again',

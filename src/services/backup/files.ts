@@ -35,6 +35,7 @@ export class BackupFileService extends Service {
     const top = this.pve.service(BackupChangeService).files(backup, '/')
     return safeTry(async function* () {
       if (names.length === 0) return fail('usage', 'missing the path of the file or folder to download', {hint: browse})
+
       const matches = await search(yield* top)
       const [found] = matches
       if (found === undefined) {
@@ -42,6 +43,7 @@ export class BackupFileService extends Service {
         if (failed !== undefined) {
           return err({...failed, message: `cannot find ${wanted}: ${failed.message}`, hint: browse})
         }
+
         return fail('not-found', `${backup.volume} does not contain ${wanted}`, {hint: browse})
       }
 
@@ -86,6 +88,7 @@ export class BackupFileService extends Service {
         if (tooLarge.signal.aborted) {
           return fail('check-failed', `the download of ${file.path} was stopped, because it exceeds the listed size`)
         }
+
         const isComplete = file.type === 'd' ? tail.indexOf(ZIP_END_SIGNATURE) === 0 : bytes === file.sizeBytes
         if (isComplete) return ok(bytes)
         return fail('check-failed', `the download of ${file.path} is incomplete, so ${backup.volume} may be damaged`, {
@@ -108,13 +111,16 @@ export class BackupFileService extends Service {
     const [name, ...rest] = names
     const named = entries.find((entry) => entry.name === name)
     if (named !== undefined && rest.length === 0) return [{...named, path: ['', ...parents, named.name].join('/')}]
+
     const isVolume = ({type}: BackupFile): boolean =>
       parents.length === 0 || (type === 'v' && parents.length < MAX_VOLUME_DEPTH)
     const found: FoundFile[] = []
     for (const entry of named === undefined ? entries.filter(isVolume) : [named]) {
       if (entry.leaf) continue
+
       const listed = await this.backups.files(backup.node, backup.storage, backup.volume, entry.filepath)
       if (listed.isErr()) unreadable.push(listed.error)
+
       const remaining = entry === named ? rest : names
       found.push(...(await this.search(backup, listed.unwrapOr([]), remaining, unreadable, [...parents, entry.name])))
     }

@@ -150,6 +150,7 @@ export class BackupInventoryService extends Service {
         const noted = ownersInNotes(listed?.backups ?? [], name, guests)
         const skipped = listed?.unseen.find(({isSkipped}) => isSkipped)
         if (noted.length === 0) return err(skipped === undefined ? noGuest(name, guests) : skippedBackups(skipped))
+
         owners.push(...noted)
       }
 
@@ -233,6 +234,7 @@ export class BackupInventoryService extends Service {
   ): Promise<Result<BackupInventory, Failure>> {
     const placed = backupStoragesToList(resources, places)
     if (placed.isErr()) return err(placed.error)
+
     // A backup server lists the backups of a single guest faster.
     const [only, another] = owners ?? []
     const vmid = another === undefined ? only?.vmid : undefined
@@ -242,6 +244,7 @@ export class BackupInventoryService extends Service {
       ...options,
     })
     if (failures[0] !== undefined && placed.value.requested.length === 1) return err(failures[0])
+
     const desired =
       owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))
     return ok({backups: desired, unseen: [...placed.value.unseen, ...unseen]})
@@ -292,6 +295,7 @@ export class BackupInventoryService extends Service {
       const guest = guests.get(vmid) ?? {node, vmid}
       return jobs.some((job) => job.enabled && job.storage === storage && guestsOfJob(job, [guest]).length > 0)
     }
+
     return groups.flatMap((copies) => copies.sort((a, b) => Number(isOnJobStorage(b)) - Number(isOnJobStorage(a))))
   }
 
@@ -319,6 +323,7 @@ export class BackupInventoryService extends Service {
   ): ResultAsync<BackupVolume[], Failure> {
     return this.backups.list(node, storage, vmid, {isNamed}).andThen((visible) => {
       if (permissions === undefined || seesBackups(permissions, storage)) return ok(visible)
+
       const known = new Set(visible.map(({volume}) => volume))
       return this.backups
         .listNames(node, storage, vmid, {isNamed})
@@ -354,6 +359,7 @@ async function acceptSkipped(
         ),
       })
     }
+
     await onSkipped(skippedBackupsText(place))
   }
 
@@ -366,6 +372,7 @@ async function acceptSkipped(
  */
 function hiddenBackups(storage: string, cause: Failure): Failure {
   if (isOutcomeUnknown(cause)) return cause
+
   const privileges = `VM.Backup on /vms and Datastore.AllocateSpace on /storage/${storage}`
   return failure('permission', `this login needs ${privileges} to see the backups (${cause.message})`)
 }
@@ -397,6 +404,7 @@ export function backupStoragesToList(
   const holding = storages.filter(({content}) => content.includes('backup'))
   for (const storage of named ?? []) {
     if (holding.some((nodeStorage) => nodeStorage.storage === storage)) continue
+
     const known = storages.some((nodeStorage) => nodeStorage.storage === storage)
     return fail(
       known ? 'refused' : 'not-found',
@@ -428,8 +436,10 @@ export function backupStoragesToList(
     const suitable = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
     if (shared && suitable.length > 0) requested.push({storage, shared, nodes: suitable})
     if (!shared) for (const nodeName of suitable) requested.push({storage, shared, nodes: [nodeName]})
+
     for (const unusable of entries.filter((entry) => !usable(entry))) {
       if (shared && suitable.length > 0) continue
+
       const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
       unseen.push({storage, node: unusable.node, reason})
     }
@@ -449,6 +459,7 @@ function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | und
   const [guest, another] = found
   if (guest !== undefined && another === undefined) return ok({vmid: guest.vmid, type: guest.type})
   if (guest !== undefined) return err(ambiguousGuest(name, found))
+
   const numericId = vmidIn(name)
   return ok(numericId === undefined ? undefined : {vmid: numericId})
 }

@@ -105,6 +105,7 @@ export function replacedVolumes(
 ): DeletedVolume[] {
   const volumes = volumesToDelete(target, config)
   if (target.type === 'lxc') return volumes
+
   const excluded = new Set(excludedDisks(target.type, values).map(({key}) => key))
   return volumes.filter(({key = ''}) => values[key] !== undefined && !excluded.has(key))
 }

@@ -16,6 +16,7 @@ export async function invalidRuleWarnings(pve: Pve, guest: Guest): Promise<Prose
   for (const {entry, row} of rules) {
     const {errors} = entry
     if (!Array.isArray(errors) || errors.length === 0) continue
+
     const problem = `firewall rule ${Number(row['pos'])} of ${guestLabel(guest)} is invalid (${errors.join('; ')})`
     warnings.push(prose`${problem}. To list the rules: ${homelab`proxmox firewall rule list --guest ${vmid}`}`)
   }

@@ -19,11 +19,13 @@ export async function withMissingIsos(pve: Pve, placed: PlacedRestore): Promise<
   const {node, plan, request, type} = placed
   // A test guest loses all its ISO images.
   if (request.isIsolatedLater === true) return ok(placed)
+
   const drivesToEject: string[] = []
   const warnings = [...placed.warnings]
   for (const key of isoDrives(type, plan.saved.values)) {
     const {volume} = readDisk(type, key, plan.saved.values[key] ?? '')
     if (!(await isIsoMissing(pve, node, volume))) continue
+
     const reason = `${volume} does not exist on ${node}`
     if (request.live) {
       return fail('refused', `cannot start the VM during its restore: ${reason}`, {
@@ -43,6 +45,7 @@ export async function withMissingIsos(pve: Pve, placed: PlacedRestore): Promise<
 export async function isIsoMissing(pve: Pve, node: string, volume: string): Promise<boolean> {
   const file = readFileVolume(volume)
   if (file?.content !== 'iso') return false
+
   const listed = await pve.repository(NodeStorageRepository).volumes(node, file.storage, {content: 'iso'})
   if (listed.isErr()) return hasReason(listed.error, NO_STORAGE)
   return !listed.value.some((stored) => stored.volume === volume)

@@ -16,6 +16,7 @@ import {compact} from '../../domain/compact.js'
 export async function checkNotOwnConnection(pve: Pve, guest: Guest): Promise<Result<void, Failure>> {
   const url = pve.connection.endpoints.current?.url
   if (url === undefined) return ok()
+
   const resolved = await pve.externalNetwork.resolve(new URL(url).hostname.replaceAll(/[[\]]/g, ''))
   const ofLogin = compact(resolved.map((address) => parseIp(address))).filter((ip) => !isLoopback(ip))
   if (ofLogin.length === 0) return ok()

@@ -68,6 +68,7 @@ export class RestorePreparation extends Service {
       if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true)) {
         return err(notLive(backup))
       }
+
       const {all, from} = asked.settings.storage
       const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
       const resources = yield* this.cluster.current({storages})
@@ -75,6 +76,7 @@ export class RestorePreparation extends Service {
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = compact(storages.map((storage) => unknownStorage(storage, resources.storages)))[0]
       if (unknown !== undefined) return err(unknown)
+
       const text = yield* this.#backups.config(backup.node, backup.volume)
       if (backup.uploaded && hasHiddenSettings(type, text)) return err(editedUpload(backup))
       if (type === 'lxc' && hasSplitSetting(text)) {
@@ -112,6 +114,7 @@ export class RestorePreparation extends Service {
         warnings: plan.warnings,
       })
     }
+
     const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
     return kind === 'in-place' && target !== undefined
       ? this.#prepareInPlace(base, target, saved)
@@ -123,6 +126,7 @@ export class RestorePreparation extends Service {
       const {backup, plan, request, resources} = base
       const {allowDuplicate, memoryCeiling, needsFullSize = false, vmidsOn} = request
       if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
+
       yield* await this.#checkKeptAddresses(base)
       const inherited = yield* await this.#inheritedAddresses(base)
       const settings = {
@@ -150,6 +154,7 @@ export class RestorePreparation extends Service {
         spaces.set(node, space.value)
         return undefined
       }
+
       const placed = await this.#reach.placeWith(
         (refused) => bestNode(settings, resources, refused),
         (place) => place.node,
@@ -170,6 +175,7 @@ export class RestorePreparation extends Service {
       if (placed.isErr() && (shortages.length > 0 || plan.storages.some(isAbsent))) {
         return err({...placed.error, hint: OTHER_STORAGE})
       }
+
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       const {node, placement, warnings} = yield* placed
@@ -189,6 +195,7 @@ export class RestorePreparation extends Service {
   async #checkKeptAddresses({backup, kind, plan, request, resources, type}: Draft): Promise<Result<void, Failure>> {
     const isMoved = kind === 'return' && (request.keepIdentity === true || backup.uploaded === true)
     if (!isMoved || request.allowDuplicate === true || request.isIsolatedLater === true) return ok()
+
     const nics = parseNics(type, {...plan.saved.values, ...plan.parameters})
     const kept = nics.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))
     const free = await this.pve.service(TakenCheck).addresses(kept, resources)
@@ -198,6 +205,7 @@ export class RestorePreparation extends Service {
   /** A copy on another bridge only gets warnings, because `--bridge` usually names an isolated network. */
   async #inheritedAddresses({kind, plan, request, resources, type}: Draft): Promise<Result<Prose[], Failure>> {
     if (kind !== 'copy' || request.isIsolatedLater === true) return ok([])
+
     const copy = {type, name: plan.name, config: plan.saved.values, overrides: plan.parameters}
     const start = (request.start === true || request.live) && request.settings.bridge === undefined
     return this.pve.service(TakenCheck).inherited(copy, {allowDuplicate: request.allowDuplicate, start}, resources)
@@ -210,18 +218,22 @@ export class RestorePreparation extends Service {
       // Another guest may have taken the name in the backup since it was made.
       const others = plan.name === target.name ? [] : resources.guests.filter(({vmid}) => vmid !== target.vmid)
       if (request.allowDuplicate !== true) yield* checkNewNames([plan.name], others)
+
       const seen = resources.storages.filter((storage) => storage.node === node)
       const why =
         !backup.shared && node !== backup.node
           ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
           : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
       if (why !== undefined) return err(cannotInPlace(target, why))
+
       const config = yield* this.guests.config(target)
       const status = yield* this.guests.status(target)
       const running = status !== 'stopped'
       if (running) yield* await checkNotOwnConnection(this.pve, target)
+
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
+
       const replaced = replacedVolumes(target, config, saved)
       const fit = await new RestoreSpaceCheck(this.pve, {...base, target}, replaced).check(node)
       const space = yield* fit.mapErr((failed) =>
@@ -246,6 +258,7 @@ export class RestorePreparation extends Service {
       const warnings: Prose[] = []
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
+
       warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
       if (lack !== undefined) warnings.push(`${node}: ${lack}`)
       if (earlierCopies.length > 0) warnings.push(earlierCopiesWarning(target, earlierCopies))
@@ -286,6 +299,7 @@ function withTarget(
   if (request.inPlace || request.keepIdentity || request.name !== undefined || request.vmid !== undefined) {
     return ok(request)
   }
+
   const holder = guests.find((guest) => guest.vmid === vmid)
   if (holder === undefined) return ok({...request, vmid})
   if (backup.uploaded) {
@@ -370,6 +384,7 @@ function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Fa
 function otherName({backup}: RestoreRequest, guest: Guest): string | undefined {
   const address = parseBackupAddress(backup)
   if (address.isErr() || 'volume' in address.value) return undefined
+
   const {guest: name} = address.value
   return findGuestsByName([guest], name).length > 0 ? undefined : name
 }

@@ -100,14 +100,18 @@ export class BackupPruneService extends Service {
     const {keep, node, storage, type, vmid} = plan
     if (plan.removed === 0) return ok(plan)
     if (plan.formerGuest === true) return this.deleteEach(plan, waitOptions)
+
     const sent = await this.backups.prune(node, storage, {keep, vmid, type})
     if (sent.isErr() && sent.error.kind !== 'outcome-unknown') return err(sent.error)
+
     const ended = sent.isOk()
       ? await this.tasks.waitOk(sent.value, `pruning of ${guestNoun(type)} ${vmid} on ${storage}`, waitOptions)
       : ok(undefined)
     if (ended.isErr()) return err(ended.error)
+
     const listed = await this.backups.list(node, storage, vmid, NAMED)
     if (listed.isErr()) return err(listed.error)
+
     const remainingVolumes = new Set(listed.value.map(({volume}) => volume))
     const wrong = plan.backups.filter(({mark, volume}) => remainingVolumes.has(volume) === (mark === 'remove'))
     if (wrong.length > 0) {
@@ -146,30 +150,37 @@ export class BackupPruneService extends Service {
   ): Promise<Result<PrunePreview[], Failure>> {
     const [node] = nodes
     if (node === undefined) return ok([])
+
     const rules =
       request.keep === undefined ? await this.configured(node, storage) : ok<Retention, Failure>(request.keep)
     if (rules.isErr()) return err(rules.error)
+
     const keep = formatRetention(rules.value)
     // Some releases refuse to preview a policy that keeps everything.
     if (keepsAll(rules.value)) return ok([])
+
     const {isNamed} = request.places
     const owners = request.owners ?? [undefined]
     const entries: PruneEntry[] = []
     for (const owner of owners) {
       const decided = await this.backups.prunePlan(node, storage, {keep, ...owner}, {isNamed})
       if (decided.isErr()) return err(decided.error)
+
       entries.push(...decided.value)
     }
 
     const listed = await this.backups.list(node, storage, undefined, {isNamed})
     if (listed.isErr()) return err(listed.error)
+
     const checkFutureDates = request.trustServer ? undefined : this.checkFutureDates(storage, entries)
     const refusal = unprotectedUpload(listed.value, entries) ?? checkFutureDates
     if (refusal !== undefined) return err(refusal)
+
     const checked = request.trustServer
       ? ok(undefined)
       : await this.compare(node, storage, entries, listed.value, rules.value)
     if (checked.isErr()) return err(checked.error)
+
     const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests, request.trustServer)
     const uploads = new Set(listed.value.filter(({uploaded}) => uploaded).map(({volume}) => volume))
     const owned = entries.filter(({volume}) => !uploads.has(volume))
@@ -190,11 +201,14 @@ export class BackupPruneService extends Service {
         ({mark, type, vmid}) => (mark === 'keep' || mark === 'remove') && type === guest.type && vmid === guest.vmid,
       )
       if (counted.every(({mark}) => mark === 'keep')) continue
+
       const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
       if (config.isErr() && (trustServer || config.error.kind === 'not-found')) continue
       if (config.isErr()) return err(unknownOwner(guest, config.error))
+
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
+
       // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately.
       const items = counted
         .filter((entry) => !foreign.value.includes(entry))
@@ -204,6 +218,7 @@ export class BackupPruneService extends Service {
           group: entry.time * 1000 < vmCreationTime(config.value) ? 'former' : 'own',
         }))
       if (foreign.value.length === 0 && items.every(({group}) => group === 'own')) continue
+
       const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
       const decided = decideRetention(items, keep, zone !== undefined && isTimeZone(zone) ? zone : 'UTC')
       foreignVolumes.push(...foreign.value, ...decided.filter(({mark}) => mark === 'keep').map(({item}) => item.entry))
@@ -227,6 +242,7 @@ export class BackupPruneService extends Service {
       const text = await this.backups.config(node, entry.volume)
       if (text.isErr() && isOutcomeUnknown(text.error)) return err(text.error)
       if (text.isErr()) continue
+
       const saved = parseSavedConfig(text.value).values
       if (!isSameGuest(type, config, saved)) others.push({entry, saved})
     }
@@ -243,6 +259,7 @@ export class BackupPruneService extends Service {
     const {node, storage, type, vmid} = plan
     for (const {createdAt, mark, volume} of plan.backups) {
       if (mark !== 'remove') continue
+
       const backup = {volume, storage, node, type, vmid, time: createdAt, shared: false, protected: false}
       const deleted = await this.changes.delete(backup, waitOptions)
       if (deleted.isErr()) return err(deleted.error)
@@ -263,6 +280,7 @@ export class BackupPruneService extends Service {
       return counts && costs && isInFuture(time * 1000, now)
     })
     if (ahead.length === 0) return undefined
+
     const volumes = ahead.map(({volume}) => volume)
     return failure('refused', `backups on ${storage} have a date in the future; nothing was deleted`, {
       hint: `Check the clocks. Delete or protect ${volumes.join(', ')}, or prune anyway with --trust-server`,
@@ -287,6 +305,7 @@ export class BackupPruneService extends Service {
   ): Promise<Result<void, Failure>> {
     const timeZone = await this.nodes.timeZone(node).unwrapOr(undefined)
     if (timeZone === undefined || !isTimeZone(timeZone)) return ok(undefined)
+
     const guarded = new Map(listed.map((row) => [row.volume, row.protected]))
     const own = decideRetention(
       entries.map((entry) => ({
@@ -329,6 +348,7 @@ function plansOf(
   for (const {time, type, vmid, volume, ...entry} of [...entries].sort((a, b) => b.time - a.time)) {
     // Backups without a known guest are never pruned.
     if (vmid === undefined || type === undefined) continue
+
     const key = `${type}/${vmid}`
     const isSpared = spared.has(volume)
     const mark = isSpared ? 'keep' : entry.mark
@@ -350,6 +370,7 @@ function unprotectedUpload(listed: readonly BackupVolume[], entries: readonly Pr
     (row) => row.uploaded && !row.protected && entries.some(({volume}) => volume === row.volume),
   )
   if (upload === undefined) return undefined
+
   const {volume} = upload
   return failure(
     'refused',

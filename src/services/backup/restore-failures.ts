@@ -38,6 +38,7 @@ export async function withLeftovers(
   const vmid = at ?? failed.details?.vmid
   if (failed.upid === undefined || isTaskStillRunning(failed)) return failed
   if (typeof vmid !== 'number') return failed
+
   const left = await pve.repository(GuestRepository).config({type, vmid, node})
   const gone = left.isErr() && left.error.kind === 'not-found'
   const noun = guestNoun(type)
@@ -59,6 +60,7 @@ export async function withLeftovers(
 /** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
 export function withStartHint(failed: Failure, {type, vmid}: Pick<Guest, 'type' | 'vmid'>): Failure {
   if (isUnwatched(failed) || hasFilledPool(failed)) return failed
+
   const noun = guestNoun(type)
   const start = homelab`proxmox ${topicOf(type)} start ${vmid}`
   const hint =
@@ -124,6 +126,7 @@ export function withKeptCopy(failed: Failure, copy: BackupMade | undefined): Fai
  */
 export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined, starts = false): Failure {
   if (copy === undefined) return failed
+
   const how = failed.details?.leftBehind === false ? ['--vmid', copy.vmid] : ['--in-place', '--no-safety-copy']
   const back = prose`To restore the previous state: ${homelab`proxmox backup restore ${copy.volume} ${how} ${starts ? ['--start'] : []}`}`
   return {
@@ -138,6 +141,7 @@ export function recordDamage(pve: Pve, prepared: PreparedRestore, failed: Failur
   const {backup, node, plan, request, type} = prepared
   const {sizeBytes, time, vmid, volume} = backup
   if (vmid === undefined || !isUnreadableBackup(failed)) return
+
   const warning = request.testRecord?.add({
     vmid,
     type,

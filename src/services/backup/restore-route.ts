@@ -99,6 +99,7 @@ export function restoreRoute(
     const onNode = runOn('node', node)
     let command = onNode`${restoreArgv(type, volume, id, parameters)}`
     if (Object.keys(changes).length > 0) command = inSequence(command, onNode`${setArgv(type, id, changes)}`)
+
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
     const obstacle = needs.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
     if (obstacle !== undefined) {
@@ -129,6 +130,7 @@ export function settingsNeedingRoot(pve: Pve, lines: readonly string[]): ResultA
   return safeTry(async function* () {
     if (lines.length === 0 || (await isRootLogin(pve))) return ok([])
     if (!lines.includes(PRIVILEGED)) return ok(lines)
+
     const release = yield* pve.service(ReleaseGate).release()
     const own = (yield* pve.repository(AccessRepository).permissions('/'))['/']
     const isAllowed = compareReleases(release, '9.0') < 0 || Object.hasOwn(own ?? {}, 'Sys.Modify')
@@ -143,8 +145,10 @@ export async function rootObstacle(
   ssh: NodeShell | undefined,
 ): Promise<ShellObstacle | undefined> {
   if (ssh === undefined) return {reason: 'SSH is not used for this restore'}
+
   const obstacle = await shellObstacle(node, ssh)
   if (obstacle !== undefined) return obstacle
+
   const permissions = await pve.repository(AccessRepository).permissions(`/nodes/${node}`)
   const seesTasks = permissions.isErr() || hasOnNode(permissions.value, node, 'Sys.Audit')
   return seesTasks ? undefined : {reason: `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`}
@@ -181,11 +185,13 @@ function rootOnly({command, needs}: RootRestore, node: string, obstacle: ShellOb
  */
 async function missingIdRanges(idmap: string | undefined, node: string, ssh?: NodeShell): Promise<Failure | undefined> {
   if (idmap === undefined || ssh === undefined) return undefined
+
   const commands: Advice[] = []
   for (const kind of ['u', 'g'] as const) {
     const file = `/etc/sub${kind}id`
     const granted = await ssh(node, nodeCommand('readIdRanges', file))
     if (granted.isErr()) break
+
     commands.push(
       ...ungrantedRanges(idmap, kind, granted.value).map((range) => runOn('node', node)`echo root:${range} >> ${file}`),
     )

@@ -97,6 +97,7 @@ function safetyCopyLines(volume: string, {earlierSafetyCopy, status}: RestoreFac
   if (earlierSafetyCopy !== undefined) {
     lines.push(prose`to restore the state before the earlier attempt: ${undoCommand(earlierSafetyCopy, status)}`)
   }
+
   return lines
 }
 

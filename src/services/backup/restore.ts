@@ -144,6 +144,7 @@ export class BackupRestoreService extends Service {
       writes: restoreWrites(prepared),
     }
     if (placement === undefined) return fail('unexpected', 'no node was chosen')
+
     const overSsh: CreationTask = {
       ...newGuest,
       node,
@@ -160,6 +161,7 @@ export class BackupRestoreService extends Service {
       if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number') {
         return err(withStartHint(made.error, {type, vmid: pendingVmid}))
       }
+
       return err(await withLeftovers(this.pve, made.error, type, node))
     }
 
@@ -193,6 +195,7 @@ export class BackupRestoreService extends Service {
       ? await this.safetyCopies.make(target, backup, waitOptions, prepared.safetyStorage)
       : ok(undefined)
     if (safety.isErr()) return err(await this.restartAfterFailure(safety.error, target, running, waitOptions))
+
     const copy = safety.value
     if (waitOptions.signal?.aborted === true) {
       const failed = withKeptCopy(failure('interrupted', 'interrupted; nothing was restored'), copy)
@@ -209,6 +212,7 @@ export class BackupRestoreService extends Service {
     waitOptions.onStep?.({text: what})
     const ended = await new PoolGuard(this.pve, restoreWrites(prepared), waitOptions).waitOk(sent.value, what)
     if (ended.isErr()) return err(await this.afterFailedTask(ended.error, prepared, target, copy, waitOptions))
+
     const start = request.start ?? running
     const finished = await this.finish(
       prepared,
@@ -239,6 +243,7 @@ export class BackupRestoreService extends Service {
     if (hasFilledPool(failed)) {
       return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy, running)
     }
+
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
     // A rollback would fail on the lock, or lack the space that the incomplete volume takes.
     if (copy !== undefined && failed.cleanup !== undefined) {
@@ -307,9 +312,11 @@ export class BackupRestoreService extends Service {
     waitOptions: WaitOptions,
   ): Promise<Failure> {
     if (!ran) return failed
+
     waitOptions.onStep?.({text: `start ${guestLabel(target)} again`})
     const started = await this.power.power('start', target, {}, uninterruptible(waitOptions, this.clock))
     if (started.isOk()) return {...failed, message: `${failed.message}; ${guestLabel(target)} is running again`}
+
     const message = `${failed.message}; ${guestLabel(target)} could not be started again (${started.error.message})`
     return withStartHint({...failed, message}, target)
   }
@@ -354,6 +361,7 @@ export class BackupRestoreService extends Service {
     const found = [...read.value.warnings, ...invalidRules]
     const warnings = [...prepared.warnings, ...found]
     for (const warning of found) waitOptions.onWarning?.(warning)
+
     const wrong = notAsPlanned(type, config, plan)
     if (wrong.length > 0) {
       return fail(
@@ -446,14 +454,18 @@ function taskTypeOf(type: GuestType): string {
 function notAsPlanned(type: GuestType, config: Readonly<Record<string, unknown>>, plan: RestorePlan): string[] {
   const wrong: string[] = []
   if (config['lock'] !== undefined) wrong.push(`locked (${String(config['lock'])})`)
+
   for (const key of plan.unplugged) {
     if (!/(?:^|,)link_down=1/.test(String(config[key] ?? ''))) wrong.push(`${key} is connected`)
   }
+
   for (const {key, source} of plan.leftOut) {
     if (String(config[key] ?? '').startsWith(source)) wrong.push(`${key} mounts ${source} of the node`)
   }
+
   for (const key of Object.keys(plan.parameters)) {
     if (type === 'lxc' && /^(?:rootfs|mp\d+)$/.test(key) && config[key] === undefined) wrong.push(`${key} is missing`)
   }
+
   return wrong
 }

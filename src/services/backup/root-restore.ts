@@ -22,6 +22,7 @@ export async function startAsRoot(
   const list = () => pve.repository(TaskRepository).list(node, {type, vmid})
   const earlier = await list()
   if (earlier.isErr()) return err(earlier.error)
+
   const known = new Set(earlier.value.map(({upid}) => upid))
   const sinceMs = pve.clock.now()
   const command = Promise.resolve(ssh(node, nodeCommand('restore', ...words)))
@@ -32,6 +33,7 @@ export async function startAsRoot(
     const started = (await list()).unwrapOr([]).find(({upid}) => !known.has(upid))
     if (started !== undefined) return ok(started.upid)
     if (ended === undefined) continue
+
     const late = await findLostTask(pve, {known, node, type, vmid}, sinceMs)
     if (late !== undefined) return ok(late)
     if (ended.isErr()) return err(ended.error)

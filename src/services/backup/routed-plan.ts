@@ -78,11 +78,13 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
       ...defined({vmid: target?.vmid ?? request.vmid}),
     })
     if (route.via === 'refused') return err(route.failure)
+
     const rawMount = keepsMounts ? undefined : Object.keys(saved.values).find((key) => key.startsWith('lxc.mount'))
     const hasRawOptions = Object.keys(saved.values).some((key) => key.startsWith('lxc.'))
     // A restore as root cannot omit raw LXC options.
     const keepsRawOptions = hasRawOptions && (route.via === 'ssh' || (await isRootLogin(pve)))
     if (rawMount !== undefined && !request.isIsolatedLater && keepsRawOptions) return err(sharedMount(rawMount, saved))
+
     const warnings = detached.map(
       ([key, value]) => `${key} (${readDisk(type, key, value).volume} of the node) will not be attached`,
     )

@@ -121,8 +121,10 @@ export class BackupRunService extends Service {
           retryIfLocked(() => this.#attempt(here, request, options, onBusy), isGuestLockTimeout)
         const outcome = yield* await (options.detach === true ? attempt() : this.#turns.run(here.node, attempt))
         if (outcome !== 'moved') return ok(outcome)
+
         const located = yield* locateGuest(this.cluster, guest)
         if (moves >= MAX_MOVES || located.node === guest.node) return err(nothingDone(located))
+
         guest = located
 
         const waitFailure = checkDeadline(options, this.clock, `the backup of ${guestLabel(guest)}`)
@@ -201,9 +203,11 @@ export class BackupRunService extends Service {
   async #unprotect(made: Attempt<BackupMade>, guest: Guest, state: StorageState): Promise<Attempt<BackupMade>> {
     if (made.isErr()) return err(withProtectionHint(made.error, guest, state))
     if (made.value === 'moved') return made
+
     const {volume, warnings = []} = made.value
     const changed = await this.#changes.protect({...made.value, protected: true, shared: state.shared}, false)
     if (changed.isOk()) return made
+
     const warning = prose`the backup is still protected (${changed.error.message}). To let it expire: ${unprotectCommand(volume)}`
     return ok({...made.value, warnings: [...warnings, warning]})
   }
@@ -220,6 +224,7 @@ export class BackupRunService extends Service {
       const storage = request.storage ?? (await this.pve.service(BackupStorages).nodeDefault(node))
       const state = yield* this.#storages.require({node, storage, content: 'backup'})
       if (state.freeBytes === 0 && state.type !== 'pbs') return err(storageFull(storage, node))
+
       const backups = yield* this.#backups.list(node, storage, guest.vmid, NAMED)
 
       // Read the tasks last, so that any task missing from this list was started at the same time as ours.
@@ -267,6 +272,7 @@ function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageSt
   }
 
   if (!isOutcomeUnknown(failed)) return failed
+
   const hint = prose`If the backup completes, it stays protected. To let it expire: ${unprotectCommand('VOLUME')}`
   return {...failed, hint: sentences(failed.hint, hint)}
 }

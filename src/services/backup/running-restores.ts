@@ -22,12 +22,16 @@ export function awaitRestores(pve: Pve, wanted: WantedGuest, options: WaitOption
   const poll = async (): Promise<Result<void, Failure> | undefined> => {
     const tasks = await pve.repository(TaskRepository).recent()
     if (tasks.isErr()) return err(tasks.error)
+
     const restores = tasks.value.filter(({state, type}) => state === 'running' && /^(?:qm|vz)restore$/.test(type))
     if (restores.length === 0) return ok()
+
     const resources = await pve.repository(Inventory).current({})
     if (resources.isErr()) return err(resources.error)
+
     const task = restores.find((restore) => mayProduce(restore, wanted, resources.value))
     if (task === undefined) return ok()
+
     options.onStep?.({text: `waiting for ${what} (VMID ${task.vmid})`})
     return undefined
   }
@@ -38,8 +42,10 @@ export function awaitRestores(pve: Pve, wanted: WantedGuest, options: WaitOption
 function mayProduce(task: TaskSummary, wanted: WantedGuest, {guests, nodes}: ClusterResources): boolean {
   // The tasks of a node that has failed stay listed as running.
   if (nodes.some(({node, status}) => node === task.node && status === 'offline')) return false
+
   const expectedVmid = guests.find(({name}) => name === wanted.name)?.vmid ?? wanted.vmid
   if (expectedVmid !== undefined) return task.vmid === expectedVmid
+
   const listedName = guests.find(({vmid}) => vmid === task.vmid)?.name
   // Proxmox VE lists a container without a hostname under a placeholder.
   return listedName === undefined || listedName === `CT${task.vmid}`

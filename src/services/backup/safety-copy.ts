@@ -46,6 +46,7 @@ export class SafetyCopies extends Service {
   ): Promise<Result<{storage: string; warnings: string[]}, Failure>> {
     const writable = await this.pve.service(BackupStorages).writable(target.node)
     if (writable.isErr()) return err(writable.error)
+
     const neededBytes = await this.estimateBytes(target, config, backup)
     const suitable = writable.value
       .filter(({type}) => type !== 'pbs')
@@ -58,6 +59,7 @@ export class SafetyCopies extends Service {
     const {storage, volume} = backup
     const shortage = `no other storage can take the safety copy (about ${formatSize(neededBytes)})`
     if (!isOnBackupServer(backup)) return ok({storage, warnings: [`${shortage}, and it may fill ${storage}`]})
+
     const risk = `${shortage}, and on ${storage} it shares data with the backup`
     const isTested =
       backup.verified !== false && hasRecentFullTest(request.testRecord?.list() ?? [], volume, this.clock.now())
@@ -119,12 +121,15 @@ export class SafetyCopies extends Service {
     if (made.isErr()) {
       return err(withoutCopy(target, restored, await this.cancelRunningBackup(target, made.error, waitOptions)))
     }
+
     if (!('volume' in made.value)) return ok(undefined)
     // A regular backup was already running and serves as the safety copy; leave it unmarked.
     if (made.value.adopted === true) return ok(made.value)
+
     const copy: Backup = {...made.value, protected: true, shared: restored.shared}
     const marked = await this.changes.setNotes(copy, notes)
     if (marked.isOk()) return ok(made.value)
+
     const removed = await this.changes
       .protect(copy, false)
       .andThen((unprotected) => this.changes.delete(unprotected, waitOptions))
@@ -141,6 +146,7 @@ export class SafetyCopies extends Service {
   private async cancelRunningBackup(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
     const {hint: _hint, upid, ...rest} = failed
     if (upid === undefined || !isTaskStillRunning(failed) || failed.details?.adopted === true) return failed
+
     waitOptions.onStep?.({text: `stop the safety copy of ${guestLabel(target)}`})
     await this.submission.cancel(upid, target, uninterruptible(waitOptions, this.clock))
     return rest
@@ -168,9 +174,11 @@ function dataBytes(disk: DiskLine, volumes: readonly Volume[]): number {
 
 function withoutCopy(target: Guest, {volume}: Backup, failed: Failure): Failure {
   if (failed.kind === 'interrupted') return {...failed, message: 'interrupted; nothing was restored'}
+
   const message = `nothing was restored: the safety copy of ${guestLabel(target)} failed: ${failed.message}`
   // A missing response says nothing about the storage, so it is no reason to give up the safety copy.
   if (isOutcomeUnknown(failed) && failed.kind !== 'timeout') return {...failed, message}
+
   const command = homelab`proxmox backup restore ${volume} --in-place --stop --no-safety-copy`
   return {
     ...failed,

@@ -71,8 +71,10 @@ export class BackupSubmission extends Service {
   private async isAtLimit({node, vmid}: Guest, {storage}: StorageState): Promise<boolean> {
     const rules = await this.backups.defaults(node, storage).andThen(({keep = 'keep-all=1'}) => parseRetention(keep))
     if (rules.isErr()) return true
+
     const limit = KEEP_RULES.reduce((sum, rule) => sum + (rules.value[rule] ?? 0), 0)
     if (limit === 0) return false
+
     const listed = await this.backups.list(node, storage, vmid, NAMED)
     return listed.isErr() || listed.value.filter((backup) => !backup.protected).length >= limit
   }
@@ -121,6 +123,7 @@ export class BackupSubmission extends Service {
   async cancel(upid: string, guest: Guest, {onStep: _, ...quiet}: WaitOptions): Promise<void> {
     const task = parseUpid(upid)
     if (task === undefined) return
+
     warnOnFailure(await this.taskList.stop(task), `stop the second backup of ${guestLabel(guest)}`, quiet)
     const ended = await this.tasks.wait(upid, `end of the second backup of ${guestLabel(guest)}`, quiet)
     ignoreFailure(ended, 'a stopped task ends with a failure')

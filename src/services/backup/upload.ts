@@ -66,6 +66,7 @@ export function planBackupUpload(
     }
 
     if (sizeBytes === 0) return fail('usage', `${name} is empty`, {hint: 'Download it again'})
+
     const {skipped, usable} = yield* usableStorages(pve, request)
     const places = {storages: usable.map(({storage}) => storage), isNamed: request.storage !== undefined}
     const {backups} = yield* pve.service(BackupInventoryService).list(places)
@@ -79,6 +80,7 @@ export function planBackupUpload(
     const stored = yield* measureArchive(shellOver(pipe), {node, volume})
     const changed = stored.sizeBytes === 0
     if (!changed && stored.sizeBytes !== sizeBytes) return otherContent({node, volume})
+
     // The remains of an earlier attempt are deleted first.
     const full = changed ? insufficientSpace(state, node, sizeBytes - stored.partialBytes) : undefined
     if (full !== undefined) return err({...full, hint: 'Free up space, or choose another storage: --storage'})
@@ -88,6 +90,7 @@ export function planBackupUpload(
       ? [`${volume} exists without the mark of an upload, so it counts as a backup of the guest with that VMID`]
       : []
     for (const cause of skipped) warnings.push(listingWarning(cause))
+
     const isAmbiguous = copies.some((copy) => copy.volume === volume && !isOn(copy, target))
     const backupWords = isAmbiguous ? [volume, '--backup-node', node] : [volume]
     const next = homelab`proxmox backup restore ${backupWords} --keep-identity`
@@ -96,6 +99,7 @@ export function planBackupUpload(
       const checksum = changed ? send(pve, pipe, preview, request, options) : compare(pipe, preview, request, options)
       return checksum.map((sha256) => ({...preview, sha256}))
     }
+
     return ok(makePlan<UploadPreview, UploadedBackup>({preview, changes: changed, warnings, apply}))
   })
 }
@@ -140,16 +144,19 @@ function usableStorages(
         hint: prose`See: ${homelab`proxmox storage list`}`,
       })
     }
+
     const permissions = yield* pve.repository(AccessRepository).permissions()
     const granted = reachable.filter(({storage}) => hasPrivilege(permissions, `/storage/${storage}`, PRIVILEGE))
     if (granted.length === 0) {
       return fail('permission', `the upload needs ${PRIVILEGE} on storage ${namesOf(reachable)}`)
     }
+
     const usable = granted.filter((entry) => request.storage !== undefined || !isSpared(resources, entry))
     const skipped = granted.filter((entry) => !usable.includes(entry)).map(skippedBackups)
     if (usable.length === 0) {
       return err({...skipped[0]!, hint: sentences(skipped[0]!.hint, 'To upload to it anyway, name it with --storage')})
     }
+
     const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
     return ok({skipped, usable: usable.toSorted((a, b) => free(b) - free(a) || a.node.localeCompare(b.node, 'en'))})
   })

@@ -53,9 +53,11 @@ export class BackupVerification extends Service {
     waitOptions.onStep?.({text: what})
     const ended = await this.watch.wait(upid, guest.vmid, what, waitOptions)
     if (ended.isErr()) return err(ended.error)
+
     const {log, report} = ended.value
     const archive = log === undefined ? undefined : readBackupLog(log).guests.get(guest.vmid)?.archive
     if (report.outcome === 'failed' || archive === undefined) return ok(undefined)
+
     const volume = volumeOfArchive(state.storage, archive)
     const listed = await this.volumes(guest, state)
     const found = listed.unwrapOr([]).find((backup) => backup.volume === volume)
@@ -102,6 +104,7 @@ export class BackupVerification extends Service {
     failed: Failure,
   ): Promise<Attempt<BackupMade>> {
     if (failed.kind !== 'node-offline') return err(failed)
+
     const found = await this.newVolume(guest, state, before, undefined, false)
     if (found.isOk() && found.value !== undefined) {
       const report: TaskReport = {upid, outcome: 'failed', exitStatus: 'unknown', durationSeconds: 0}
@@ -132,6 +135,7 @@ export class BackupVerification extends Service {
       const listed = await this.volumes(guest, state)
       const last = attempt >= (expected || listed.isErr() ? VOLUME_POLLS : 1)
       if (listed.isErr() && last) return err(listed.error)
+
       const [found] = listed
         .unwrapOr([])
         // A backup server lists incomplete backups with a size of 1.
@@ -140,6 +144,7 @@ export class BackupVerification extends Service {
             (desired === undefined ? !before.has(volume) : volume === desired) && sizeBytes !== 1,
         )
       if (found !== undefined || last) return ok(found)
+
       await this.clock.sleep(500 * attempt)
     }
   }
@@ -155,6 +160,7 @@ export class BackupVerification extends Service {
         .map((rows) => rows.filter(({uploaded}) => !uploaded).map((row) => backupFrom(row, {node, shared, storage})))
     const listed = await at(guest.node)
     if (listed.isOk() || !shared) return listed
+
     const resources = await cluster.resources('storage')
     const others = resources.isErr()
       ? []

@@ -48,6 +48,7 @@ export class BackupWatch extends Service {
       },
     })
     if (report.isErr()) return err(report.error)
+
     const log = (await this.tasks.log(upid)).unwrapOr(undefined)
     return ok({report: report.value, ...defined({log})})
   }

@@ -115,6 +115,7 @@ export class HaRuleService extends Service {
             hint: prose`See: ${homelab`proxmox ha rule list`}`,
           })
         }
+
         const change: HaRuleChange = {...rule, changed: true}
         return okAsync(
           makePlan<HaRuleChange, HaRuleChange>({

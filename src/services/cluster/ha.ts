@@ -106,14 +106,17 @@ export class HaService extends Service {
     {deadline, detach = false, signal}: ApplyOptions,
   ): ResultAsync<void, Failure> {
     if (detach) return okAsync(undefined)
+
     let state: string | undefined
     const poll = async (): Promise<Result<void, Failure> | undefined> => {
       const seen = await this.info.ha()
       if (seen.isErr()) return err(seen.error)
+
       state = seen.value.services.find(({id}) => id.endsWith(`:${guest.vmid}`))?.state
       if (state === wanted || wanted === 'ignored' || (wanted === 'enabled' && state === 'started')) {
         return ok(undefined)
       }
+
       // Disabling or removing a guest clears its error, but only in the manager's next round.
       const clearsError = wanted === 'disabled' || wanted === undefined
       return state === 'error' && !clearsError
@@ -122,6 +125,7 @@ export class HaService extends Service {
           })
         : undefined
     }
+
     const late = (why: 'interrupted' | 'timeout'): Result<void, Failure> =>
       why === 'interrupted'
         ? fail(why, 'interrupted; HA is still applying the change')

@@ -109,6 +109,7 @@ function countVotes(
 ): ClusterOverview['votes'] {
   const nodeVotes = [...votesByNode.values()].reduce((sum, votes) => sum + votes, 0)
   if (nodeVotes === 0) return undefined
+
   const total = nodeVotes + (device?.votes ?? 0)
   let online = device?.connected === true ? device.votes : 0
   for (const {status, votes = 0} of nodes) if (status !== 'offline') online += votes

@@ -13,10 +13,12 @@ export function singleGuests<R extends GuestCreateRequest>(
   {count, request}: GuestBatch<R>,
 ): Result<GuestBatch<R>[], Failure> {
   if (count === undefined) return ok([{request}])
+
   const {vmid} = request
   const guestAt = (name: string, index: number): Result<GuestBatch<R>, Failure> => {
     const numbered = {...request, name, hasSiblings: count > 1, ...(vmid !== undefined && {vmid: vmid + index})}
     return (kind.countUp?.(numbered, index) ?? ok(numbered)).map((counted) => ({request: counted}))
   }
+
   return numberedNames(request.name, count).andThen((names) => Result.combine(names.map(guestAt)))
 }

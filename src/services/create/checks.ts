@@ -74,6 +74,7 @@ function checkBatch<R extends GuestCreateRequest>(
   const {name, start, vmid, waitFor} = request
   return safeTry(function* () {
     if (vmid !== undefined) yield* checkVmid(vmid)
+
     yield* checkConditions(waitFor, kind.type, false)
     if (waitFor.length > 0 && !start) {
       return fail('usage', `--wait-for needs a started ${guestNoun(kind.type)}`, {
@@ -83,6 +84,7 @@ function checkBatch<R extends GuestCreateRequest>(
     }
 
     if (kind.check !== undefined) yield* kind.check(request)
+
     const addresses = kind.addresses(request)
     const names = count === undefined ? [yield* checkGuestName(name)] : yield* numberedNames(name, count)
     return ok({...batch, request: {hasSiblings: names.length > 1, ...request}, names, addresses})
@@ -126,6 +128,7 @@ function checkStorages<R extends GuestCreateRequest>(
   const template = kind.templateToClone?.(request, resources)
   const needsDefault = template === undefined ? kind.needsDefaultStorage(request) : !template.linked
   if (requested.length > 0 || !needsDefault) return ok(undefined)
+
   // A missing default storage is only a problem if it affects all possible nodes.
   const unknown = defaults.map(({storage}) =>
     storage === undefined ? undefined : unknownStorage(storage, storages, 'configuration'),
@@ -146,6 +149,7 @@ export function checkParameters(
 ): ResultAsync<PlacedGuest[], Failure> {
   const [guest] = placed
   if (guest === undefined) return okAsync([])
+
   const {creation, parameters, request, type} = guest
   for (const [key, value] of Object.entries(parameters)) {
     const [volume = ''] = isDiskKey(type, key) ? String(value).split(',') : []
@@ -184,6 +188,7 @@ function checkSeed(pve: Pve, guest: NumberedGuest, resources: ClusterResources):
   const {creation, firstVmid, node, parameters, request} = guest
   return safeTry(async function* () {
     if (request.firstBoot === undefined) return ok()
+
     const inherited = creation.kind === 'clone' ? yield* pve.repository(GuestRepository).config(creation.source) : {}
     const {pool} = creationOn(node, request.layers)
     return checkFirstBoot(

@@ -97,6 +97,7 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
   return safeTry(async function* () {
     yield* checkGuestName(name)
     if (vmid !== undefined) yield* checkVmid(vmid)
+
     const resources = yield* pve.repository(Inventory).current({storages: storage === undefined ? [] : [storage]})
     const free = checkFree(request, resources)
     if (free.isErr()) yield* pve.service(TakenCheck).explain(free.error, resources.guests)
@@ -108,6 +109,7 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
     const obstacle = cloneObstacle(question, resources)
     if (obstacle !== undefined) return err(obstacle)
     if (pool !== undefined) yield* pve.repository(PoolRepository).check(pool)
+
     const source = cloneSource(pve, {
       type,
       request: creation,
@@ -149,9 +151,11 @@ function clone(
     const pending = yield* cloneOrCreate(pve, guest, options)
     const facts = (vmid: number) => ({...previewClone(request, original, pending.guest, vmid), changed: true as const})
     if (options.detach === true) return ok({...facts(pending.running.vmid), upid: pending.running.upid})
+
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
     if (guest.request.start) yield* start(pve, made, yield* migrateAndConfigure(pve, made, options))
+
     const status = await pve.repository(GuestRepository).status(made.fresh).unwrapOr('unknown')
     return ok({...facts(made.fresh.vmid), status, task: made.task})
   })

@@ -65,12 +65,14 @@ export async function waitForCloudInit(
     if (screen === undefined || (wasCut && reconnects++ < MAX_RECONNECTS)) {
       screen = new ConsoleTail(pve, running(vm), AGENT_INSTALL_FAILED)
     }
+
     return screen
   }
 
   const endOnConsole = ({hasEnded, lastOutputAt, text}: ConsoleTail): Result<CloudInitEnd, never> | undefined => {
     const errors = errorsOnConsole(text)
     if (errors !== undefined) return ok(errors)
+
     // The console may also be silent during a boot, and only an agent shows when that is over.
     const silentMs = awakeTime(clock) - Math.max(lastOutputAt, agentSilentAt)
     const maxSilentMs = installsAgent ? CONSOLE_SILENCE_MS : AGENT_TIMEOUT_MS
@@ -85,12 +87,14 @@ export async function waitForCloudInit(
         hint: NETWORK_HINT,
       })
     }
+
     if (errors.length > 0) return ok(errors)
 
     agentSilentAt = awakeTime(clock)
     if (awakeTime(clock) < agentDeadline) return undefined
     // The user's file may have stopped the agent.
     if (!awaitsAgent) return errorsOnConsole(tail.text) === undefined ? undefined : endOnConsole(tail)
+
     const waited = formatDuration(Math.round((awakeTime(clock) - startedAt) / 1000))
     return fail('timeout', `the guest agent did not answer within ${waited}`, {
       hint: `${NETWORK_HINT}. On a slow machine, use a longer --timeout`,
@@ -108,9 +112,11 @@ export async function waitForCloudInit(
     if (screen?.text.endsWith(AGENT_INSTALL_FAILED) === true) {
       return fail('check-failed', 'the VM could not install qemu-guest-agent', {hint: NETWORK_HINT})
     }
+
     const status = await pve.repository(GuestRepository).status(vm)
     if (status.isErr() && status.error.kind === 'not-found') return err(status.error)
     if (status.unwrapOr('') === 'stopped') return fail('check-failed', 'the VM stopped before cloud-init had finished')
+
     const tail = openConsole()
     return answer.value === 'restricted' ? endOnConsole(tail) : endWithSilentAgent(tail)
   }
@@ -118,6 +124,7 @@ export async function waitForCloudInit(
   const ended = await until(poll, pollingOptions(options, clock, pollDelay, 'cloud-init'))
   await screen?.close()
   if (ended.isOk()) return ended
+
   const taskLog = lastConsoleLines(withoutStatus(screen?.text ?? '')).map(redact)
   return err(ended.error.kind === 'interrupted' || taskLog.length === 0 ? ended.error : {...ended.error, taskLog})
 }

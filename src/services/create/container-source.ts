@@ -100,10 +100,12 @@ export class ContainerSourceService extends Service {
   ): Promise<Result<Fetched, Failure>> {
     const existingVolume = volumeOn(node)
     if (existingVolume !== undefined) return ok({volume: existingVolume})
+
     const target = fetchTo?.(node)
     if (target === undefined || target.isErr()) {
       return fail('refused', target?.error ?? `the template is not on ${node}`)
     }
+
     const {shared, storage, volume} = target.value
     const name = volume.slice(volume.lastIndexOf('/') + 1)
     options.onStep?.({text: `download ${volume} on ${node}`})
@@ -128,6 +130,7 @@ export class ContainerSourceService extends Service {
     const nodes = candidateNodes(resources, node)
     const listed = await this.listed(resources, node)
     if (listed.isErr()) return err(listed.error)
+
     const found = findAppliancesByNode(listed.value.templates, source.name, nodes)
     if (found.isOk()) return ok({source, volumeOn: (at) => found.value.get(at)?.find(({on}) => on(at))?.volume})
     if (found.error.kind !== 'not-found') return err(found.error)
@@ -138,6 +141,7 @@ export class ContainerSourceService extends Service {
     if (container === undefined && template !== undefined) {
       return this.offered(source, resources, node, options, ofVms(source, template))
     }
+
     if (container !== undefined) {
       return fail('not-found', `"${source.name}" is a container, not a container template file`, {
         hint: prose`Copy it with: ${homelab`proxmox lxc clone ${source.name} NAME`}`,

@@ -49,6 +49,7 @@ function templateToClone(
 ): TemplateClone | undefined {
   if (source.kind !== 'appliance') return undefined
   if (!findGuestsByName(guests, source.name).some(({template, type}) => template && type === 'lxc')) return undefined
+
   // The description is sent with the clone request itself.
   const {description, ...options} = setup.options
   const changesOn = (node?: string) => ({

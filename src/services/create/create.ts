@@ -228,6 +228,7 @@ export function cloneOrCreate(
   const pending = removingOnFailure(pve, guest, options, async () => {
     const downloads = (await guest.fetchSource?.(options)) ?? ok([])
     if (downloads.isErr()) return err(withRepeatHint(downloads.error))
+
     const started = await pve.service(NewGuestService).start(task, options)
     return started.map((running) => ({guest, running, downloads: downloads.value}))
   })
@@ -258,6 +259,7 @@ function prepareTask(pve: Pve, guest: NumberedGuest, options: ApplyOptions): Cre
 /** Only templates of containers and imported disks bring data into a guest that is no clone. */
 function plannedWrites({node, parameters, storages, type}: PlacedGuest): TaskWrites {
   if (type === 'lxc') return {node, type, volumes: storages.filter(({content}) => content === 'rootdir')}
+
   const targets = importTargets(parameters)
   return {
     node,
@@ -331,6 +333,7 @@ function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
   // After a handover, the caller finishes the guest.
   if (!isTaskStillRunning(failed) || typeof vmid !== 'number' || request.handover !== undefined) return failed
   if (isUnwatched(failed)) return failed
+
   const steps = laterSteps(guest)
   if (steps.length === 0 && !needsMarker(guest)) return failed
   // Without a task, the VMID may belong to another client's guest, so no command may name it.
@@ -370,6 +373,7 @@ function removingOnFailure<T>(
   if (!request.removeOnFailure || options.detach === true) {
     return new ResultAsync(step()).mapErr((failed) => withFinishHint(failed, guest))
   }
+
   const leave = options.onCritical?.(
     prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
   )
@@ -387,5 +391,6 @@ function removingOnFailure<T>(
     leave?.()
     return result
   }
+
   return new ResultAsync(done())
 }

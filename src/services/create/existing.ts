@@ -80,6 +80,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
   const resume = (unfinished: UnfinishedGuest): Result<SetupSteps, Failure> => {
     const template = kind.templateToClone?.(request, unfinished.resources)
     if (template !== undefined) return remainingCloneSteps(request, template, unfinished)
+
     const {guest, mark} = unfinished
     return mark.template.length > 0
       ? err(otherSource(guest, mark))
@@ -151,6 +152,7 @@ export class ExistingGuests extends Service {
       failed.kind === 'already-exists' || failed.kind === 'vmid-conflict'
         ? this.plan(type, expected, options).andThen((plan) => {
             if (plan === undefined) return errAsync(failed)
+
             for (const warning of plan.warnings) options.onWarning?.(warning)
             return plan.apply(options)
           })
@@ -163,6 +165,7 @@ export class ExistingGuests extends Service {
     const {warnings = []} = compared
     const found = {...guestChange(guest, guest.status, false), ...compared}
     if (!start) return okAsync(makePlan({preview: found, changes: false, warnings, apply: () => okAsync(found)}))
+
     const possible = waitFor.length === 0 ? okAsync() : this.waits.check(guest, {conditions: waitFor, any: false})
     return possible
       .andThen(() => this.power.plan('start', guest, {}))
@@ -232,8 +235,10 @@ export class ExistingGuests extends Service {
     const made = mark.template.length > 0 ? 'clone' : 'create'
     const finished = await this.finisher.finish({...found, name, made}, finish, options)
     if (finished.isErr()) return err(finished.error)
+
     const config = await this.guests.config(guest)
     if (config.isErr()) return err(config.error)
+
     const {status, steps} = finished.value
     // The request may have changed since the first attempt, in settings that only apply at creation.
     const compared = compare(guest, config.value, settings)
@@ -267,6 +272,7 @@ export class ExistingGuests extends Service {
       async () => {
         const current = await this.cluster.current({type})
         if (current.isErr()) return err(current.error)
+
         const guests = current.value.guests.filter((guest) => guest.type === type && !guest.template)
         const template = current.value.guests
           .filter((guest) => guest.type === type && guest.template && guest.name === name)
@@ -288,6 +294,7 @@ export class ExistingGuests extends Service {
   /** True if a VM without a name is being cloned. It gets its name after the first disk was copied, and may be the expected one. */
   private async isCloning(guests: readonly Guest[]): Promise<boolean> {
     if (!guests.some(({lock, name, type}) => type === 'qemu' && lock === 'clone' && name === undefined)) return false
+
     // After a power failure, an interrupted clone stays locked, so its task must be running.
     const tasks = await this.taskList.recent()
     return tasks.unwrapOr([]).some(({state, type}) => type === 'qmclone' && state === 'running')
@@ -297,6 +304,7 @@ export class ExistingGuests extends Service {
   private async isCreating(guest: Guest): Promise<boolean> {
     const isMoving = guest.lock === 'migrate' && guest.status !== 'running'
     if (!isMoving && guest.lock !== 'clone' && guest.lock !== 'create') return false
+
     const tasks = await this.taskList.recent()
     const [clone, ...own] =
       guest.type === 'qemu' ? ['qmclone', 'qmcreate', 'qmigrate'] : ['vzclone', 'vzcreate', 'vzmigrate']
@@ -313,6 +321,7 @@ export class ExistingGuests extends Service {
   #checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
     return this.guests.current(guest).andThen(({lock, status}) => {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
+
       const topic = topicOf(guest.type)
       return fail('locked', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: prose`Run the command again when the creation task has ended: ${homelab`proxmox task list --node ${guest.node}`}. If no task is running: ${homelab`proxmox ${topic} unlock ${guest.vmid}`}, then ${homelab`proxmox ${topic} delete ${guest.vmid}`}`,
@@ -351,6 +360,7 @@ function compare(
 ): Pick<ExistingGuest, 'differences' | 'warnings'> {
   const differences = settings === undefined ? [] : settingDifferences(settings, guest, config)
   if (differences.length === 0) return {}
+
   const list = differences.map((difference) => differenceText(difference)).join('; ')
   const show = homelab`proxmox ${topicOf(guest.type)} show ${guest.vmid}`
   return {differences, warnings: [prose`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}

@@ -37,6 +37,7 @@ export function findTemplate(
   }
 
   if (templates.length > 0) return ok(templates)
+
   const seeTemplates = prose`See: ${homelab`proxmox template list -l type=${type}`}`
   const [other] = called
   if (other !== undefined) {

@@ -160,6 +160,7 @@ export class GuestFinishService extends Service {
     const finished = this.guarded(setup, async () => {
       const status = await this.startAndWait(setup)
       if (status.isErr() || finish.isMarked !== true) return status
+
       setup.at = 'finish'
       return (await this.removeMark(guest, (text) => warnings.push(text))).map(() => status.value)
     })
@@ -180,6 +181,7 @@ export class GuestFinishService extends Service {
   private migrate(setup: Setup): ResultAsync<void, Failure> {
     const {migration} = setup.finish
     if (migration === undefined) return okAsync()
+
     setup.at = 'migrate'
     return migrateClone(this.pve, setup.guest, migration, setup.options).map((task) => {
       completeStep(setup, task)
@@ -193,6 +195,7 @@ export class GuestFinishService extends Service {
     setup.at = 'configure'
     const read = hasSteps(finish) ? await this.guests.config(guest) : ok({})
     if (read.isErr()) return err(read.error)
+
     const config: Record<string, unknown> = read.value
     const missing = expected.filter((key) => config[key] === undefined)
     if (missing.length > 0) {
@@ -219,6 +222,7 @@ export class GuestFinishService extends Service {
     }
 
     if (last === undefined) return ok(undefined)
+
     setup.at = last.step
     return (await last.run(guest, options)).map((task) => completeStep(setup, task))
   }
@@ -232,8 +236,10 @@ export class GuestFinishService extends Service {
     const {finish, guest} = setup
     const set = rootOptionsIn(guest.type, configure(config).unwrapOr({}), config)
     if (finish.ssh === undefined || Object.keys(set).length === 0) return this.setOptions(setup, configure, config)
+
     const changed = await setAsRoot(this.pve, finish.ssh, {guest, set}).andThen(() => this.guests.config(guest))
     if (changed.isErr()) return err(changed.error)
+
     completeStep(setup)
     return this.setOptions(setup, (now) => configure(now).map((all) => withoutRootOptions(all, set)), changed.value)
   }
@@ -243,6 +249,7 @@ export class GuestFinishService extends Service {
     setup.warnings.push(...defaults.warnings)
     const set = await this.setOptions(setup, () => ok(defaults.options), {})
     if (set.isOk() || set.error.kind !== 'permission') return set
+
     const options = Object.keys(defaults.options).join(' and ')
     const command = defaultsCommand(setup.guest.vmid, defaults)
     setup.warnings.push(
@@ -264,6 +271,7 @@ export class GuestFinishService extends Service {
       const values = optionsFor(config).map((requested) => withInheritedVariables(requested, config))
       if (values.isErr()) return err(values.error)
       if (Object.keys(values.value).length === 0) return ok(undefined)
+
       const guard = allocatesVolume(guest.type, values.value) || 'env' in values.value ? digestGuard(config) : {}
       const done = await this.follow(
         () => this.devices.change(guest, `configure ${label}`, {...values.value, ...guard}),
@@ -273,8 +281,10 @@ export class GuestFinishService extends Service {
       )
       if (done.isOk()) return ok(completeStep(setup, done.value))
       if (!('digest' in guard) || !mayBeOutdated(done.error) || attempt === MAX_ATTEMPTS) return err(done.error)
+
       const read = await this.guests.config(guest)
       if (read.isErr()) return err(done.error)
+
       config = read.value
     }
   }
@@ -286,6 +296,7 @@ export class GuestFinishService extends Service {
       const removed = await this.guests.config(guest).andThen((config) => {
         const origin = readOrigin(config['description'], guest.vmid)
         if (origin?.unfinished === undefined) return okAsync(undefined)
+
         // Templates and guests rebuilt from an export get their exact notes, unless they need the marker of a file set.
         const {build, isBlank} = origin.unfinished
         const description =
@@ -317,10 +328,12 @@ export class GuestFinishService extends Service {
     const label = guestLabel(guest)
     setup.at = 'resize'
     if (disk === undefined) return fail('refused', `the boot disk of ${label} is unknown`)
+
     const {sizeBytes} = readDisk(guest.type, disk, String(config[disk]))
     if (sizeBytes === bytes) return ok(undefined)
     if (sizeBytes !== undefined && sizeBytes > bytes) {
       if (setup.finish.allowsLargerDisk === true) return ok(undefined)
+
       warnings.push(
         `${disk} is already larger (${formatSize(sizeBytes)}) than ${formatSize(bytes)}, and disks cannot shrink`,
       )
@@ -341,6 +354,7 @@ export class GuestFinishService extends Service {
       setup.at = 'seed'
       const attached = await attachSeed(this.pve, guest, firstBoot, options)
       if (attached.isErr()) return err(attached.error)
+
       completeStep(setup)
     }
 
@@ -348,6 +362,7 @@ export class GuestFinishService extends Service {
       setup.at = 'start'
       const started = await this.powerOn(setup)
       if (started.isErr()) return err(started.error)
+
       completeStep(setup, started.value)
     }
 
@@ -355,10 +370,12 @@ export class GuestFinishService extends Service {
       setup.at = 'cloud-init'
       const booted = await completeFirstBoot(this.pve, guest, firstBoot, options)
       if (booted.isErr()) return err(booted.error)
+
       setup.warnings.push(...booted.value)
       // A restricted agent could not confirm the end of cloud-init again.
       const hasSeenEnd = booted.value.length === 0
       if (hasSeenEnd) waitFor = waitFor.filter(({kind}) => kind !== 'cloud-init')
+
       completeStep(setup)
     }
 
@@ -366,6 +383,7 @@ export class GuestFinishService extends Service {
       setup.at = 'user-data'
       const ran = await runSetupScript(this.pve, guest, finish.setupScript, options)
       if (ran.isErr()) return err(ran.error)
+
       completeStep(setup)
     }
 
@@ -384,6 +402,7 @@ export class GuestFinishService extends Service {
   private async powerOn({guest, options}: Setup): Promise<Result<TaskReport | undefined, Failure>> {
     const started = await this.follow(() => this.guests.start(guest), `start of ${guestLabel(guest)}`, options)
     if (started.isOk()) return started
+
     const isOpen = started.error.kind === 'outcome-unknown' || isAlreadyRunning(started.error)
     const runs = isOpen && (await this.guests.status(guest)).unwrapOr('') === 'running'
     return runs ? ok(undefined) : started
@@ -399,6 +418,7 @@ export class GuestFinishService extends Service {
     return retryIfLocked(() =>
       retryIfLost(send).andThen((upid): ResultAsync<TaskReport | undefined, Failure> => {
         if (upid === undefined) return okAsync(undefined)
+
         waitOptions.onStep?.({text: what})
         if (writes !== undefined) return new PoolGuard(this.pve, writes, waitOptions).waitOk(upid, what)
         return this.tasks.waitOk(upid, what, waitOptions)
@@ -476,9 +496,11 @@ export class GuestFinishService extends Service {
         ? await locateGuest(this.cluster, {...fresh, status: 'stopped', template: false, tags: []})
         : ok(fresh)
     if (located.isErr()) return err(located.error)
+
     const guest = {...fresh, node: located.value.node}
     const status = await this.guests.status(guest)
     if (status.isErr() && isGuestNotOnNode(status.error)) return ok(undefined)
+
     // Proxmox VE removes the guest of a failed creation itself, so the VMID may now belong to another client's guest.
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
     const config = await this.guests.config(guest).unwrapOr<Record<string, unknown>>({})
@@ -493,6 +515,7 @@ export class GuestFinishService extends Service {
     const seeds = this.pve.service(SeedImages)
     const deleted = await seeds.delete(guest.node, await seeds.find(guest, config), waitOptions)
     if (deleted.isErr()) return deleted
+
     // After a rejected setting, backup jobs that list this VMID must still cover the corrected guest.
     const purge = cause.kind !== 'invalid-parameter'
     const destroy = () => this.follow(() => this.guests.delete(guest, {purge}), `removal of ${label}`, waitOptions)
@@ -511,6 +534,7 @@ interface BrokenCreation {
 
 function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): Prose {
   if (cause.details?.reason === 'first-boot-failed') return recreateHint(guest)
+
   const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
   if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
   return prose`Finish the remaining steps yourself, or remove it: ${removal(guest)}`

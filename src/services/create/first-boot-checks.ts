@@ -82,6 +82,7 @@ function checkConfig({config: {cicustom, citype = 'nocloud', ostype}}: PlannedVm
       'Omit --user-data, or use neither --cicustom nor a template that sets it',
     )
   }
+
   if (String(ostype).startsWith('w')) return refuse('a Windows guest', 'Use a snippet instead: --cicustom user=VOLUME')
   return citype === 'nocloud' ? ok() : refuse(`the cloud-init format ${String(citype)}`, 'Add --set citype=nocloud')
 }

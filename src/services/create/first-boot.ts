@@ -44,6 +44,7 @@ export function attachSeed(
   return safeTry(async function* () {
     const config: Config = yield* pve.repository(GuestRepository).config(vm)
     if (readFirstBootState(vm, config) === 'done') return ok()
+
     const configs = pve.repository(ConfigRepository)
     const image = seedImage(boot, {
       user: yield* configs.dump(vm, 'user'),
@@ -88,6 +89,7 @@ export function completeFirstBoot(
     if (readFirstBootState(vm, config) === 'done') {
       return seeds.delete(vm.node, await seeds.find(vm, config), options).map(() => [])
     }
+
     const seed = attachedSeed(config)
     if (seed === undefined) return recordedOutcome(vm, config)
 
@@ -95,6 +97,7 @@ export function completeFirstBoot(
     const current: Config = yield* guests.config(vm)
     // Another command may have watched the same boot, and occupied the serial console.
     if (end === 'unknown' && attachedSeed(current) === undefined) return recordedOutcome(vm, current)
+
     const drive = `${storageOf(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
     if (end === 'unknown' && boot.isTemplate) {
       return fail('not-supported', 'neither the guest agent nor the serial console shows whether the VM was cleaned', {
@@ -113,6 +116,7 @@ export function completeFirstBoot(
     // cloud-init forgets its errors at the next boot, so the request that ejects the image also records the outcome.
     const notes = notesWithState(vm, current, end.length === 0 ? 'done' : 'failed')
     if (cloudInitDrive(current) !== seed.key) yield* await ejectSeed(pve, vm, {[seed.key]: drive, ...notes}, options)
+
     yield* seeds.delete(vm.node, [seed.volume], options)
     if (end.length === 0) return ok([])
     return fail('check-failed', `cloud-init failed: ${end.join('; ')}`, {
@@ -142,6 +146,7 @@ async function ejectSeed(
 ): Promise<Result<void, Failure>> {
   const changed = await setOptions(pve, vm, values, options)
   if (changed.isOk() || changed.error.kind === 'interrupted') return changed
+
   const config = await pve.repository(GuestRepository).config(vm).unwrapOr({})
   return cloudInitDrive(config) !== undefined && attachedSeed(config) === undefined ? ok() : changed
 }

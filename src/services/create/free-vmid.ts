@@ -40,6 +40,7 @@ export class VmidPicker extends Service {
         if (next === undefined) {
           const suggested = await this.cluster.nextId()
           if (suggested.isErr()) return err(suggested.error)
+
           next = suggested.value
         }
 
@@ -61,12 +62,15 @@ export class VmidPicker extends Service {
    */
   async pick(lost: ReadonlySet<number>, span?: VmidSpan): Promise<Result<number, Failure>> {
     if (span !== undefined) return this.pickFrom(span, lost)
+
     const suggested = await this.cluster.nextId()
     if (suggested.isErr()) return suggested
     if (lost.size === 0 && !this.#given.has(suggested.value)) return ok(this.give(suggested.value))
+
     const [resources, range] = await Promise.all([this.cluster.resources('vm'), this.cluster.vmidRange()])
     // Without the privilege to read the range, only the server's suggestion is certain to be valid.
     if (range.isErr()) return suggested
+
     const used = resources.isOk() ? resources.value.guests.map(({vmid}) => vmid) : []
     return ok(this.choose(suggested.value, lost, used, range.value.upper))
   }
@@ -77,6 +81,7 @@ export class VmidPicker extends Service {
     for (let vmid = first + 1; vmid <= (span?.last ?? first + MAX_SKIPPED); vmid++) {
       const checked = await this.cluster.checkNewVmid(vmid)
       if (checked.isOk() || !(isVmidRetired(checked.error) || isVmidTaken(checked.error))) return
+
       this.give(vmid)
     }
   }
@@ -84,6 +89,7 @@ export class VmidPicker extends Service {
   private async pickFrom(span: VmidSpan, lost: ReadonlySet<number>): Promise<Result<number, Failure>> {
     const resources = await this.cluster.resources('vm')
     if (resources.isErr()) return err(resources.error)
+
     const used = resources.value.guests.map(({vmid}) => vmid)
     const lowest = freeVmid(span, new Set([...used, ...lost, ...this.#given]))
     if (lowest !== undefined) return ok(this.choose(lowest, lost, used, span.last + 1))

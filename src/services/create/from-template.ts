@@ -119,6 +119,7 @@ export function remainingCloneSteps(
   {guest, mark, resources}: UnfinishedGuest,
 ): Result<SetupSteps, Failure> {
   if (!mark.template.includes(clone.template.replace(/^vmid=/, ''))) return err(otherSource(guest, mark))
+
   // A clone stays where it is if it was started or moved since, or if the request now names another node.
   const isWaiting = guest.node === mark.migration?.from && guest.status === 'stopped'
   const migration =
@@ -224,6 +225,7 @@ async function routeObstacle(
 ): Promise<Failure | undefined> {
   const facts = {source, config, linked}
   if (migration === undefined) return cloneObstacle({...facts, target: node, ...defined({storage})}, resources)
+
   const disks = cloneNeeds(type, config, {linked, storage: migration.cloneStorage})
   const needs = {
     storages: [...disks, ...reservedSpaceOn(source.node, resources)],
@@ -365,6 +367,7 @@ function storageNotes({layers}: GuestCreateRequest, {node, storage}: Candidate):
 /** With `--no-wait`, no step follows the clone task, so the user must set the defaults. */
 function plannedDefaults({detach}: GuestCreateRequest, {name}: NamedGuest, access: AccessDefaults): AccessDefaults {
   if (detach !== true || access.flags.length === 0) return access
+
   const skipped = prose`--no-wait skips the cloud-init defaults. To set them after the task: ${defaultsCommand(name, access)}`
   return {...NO_DEFAULTS, warnings: [...access.warnings, skipped]}
 }
@@ -383,6 +386,7 @@ function spaceNeeds(clones: Clones, candidate: Candidate, config: Config): Volum
   const {linked, request, type} = clones
   const grown = grownDiskBytes(clones, candidate)
   if (linked && grown === undefined && clones.storages('').length === 0) return []
+
   const key = bootDiskKey(type, config)
   const storage = candidate.storage ?? creationOn(candidate.node, request.layers).storage
   return [
@@ -416,6 +420,7 @@ function nodesWithoutStorages(clones: Clones, {nodes, storages}: ClusterResource
 /** Refuses a linked clone that the source's disks do not support. If that cannot be checked, the server decides. */
 async function checkLinkable(pve: Pve, source: Guest, config: Config): Promise<Result<void, Failure>> {
   if (await pve.repository(SnapshotRepository).hasFeature(source, 'clone').unwrapOr(true)) return ok(undefined)
+
   const rules = await pve.repository(StorageRepository).snapshotRules().unwrapOr(new Map<string, StorageRule>())
   return err(noLinkedClones(source, config, rules))
 }
@@ -441,6 +446,7 @@ function bootDiskKey(type: GuestType, config: Config): string {
 function optionSteps(options: GuestOptions): string[] {
   return Object.entries(options).map(([key, value]) => {
     if (value instanceof Secret) return `set ${key}`
+
     const text = String(value)
     const bridge = key === 'net0' ? /(?:^|,)bridge=([^,]*)/.exec(text)?.[1] : undefined
     const vlan = /,tag=(\d+)/.exec(text)?.[1]

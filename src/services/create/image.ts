@@ -46,13 +46,16 @@ export class ImageService extends Service {
     const place = {node, storage, shared, nodes: [node]}
     const listed = await this.arrivals.findExisting({content: 'import', name: image.file, place})
     if (listed.isErr()) return err(listed.error)
+
     const existing = listed.value
     const file = {node, storage, shared, volume, choice, present: existing !== undefined}
     if (existing === undefined || image.checksum !== undefined) return ok(file)
+
     const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
     if (size === undefined || existing.sizeBytes === undefined) {
       return ok({...file, warning: `${volume} is used without checking that it matches ${image.url}`})
     }
+
     if (size === existing.sizeBytes) return ok(file)
     return fail(
       'already-exists',
@@ -71,6 +74,7 @@ export class ImageService extends Service {
     waitOptions: WaitOptions,
   ): ResultAsync<TaskReport | undefined, Failure> {
     if (present) return okAsync(undefined)
+
     waitOptions.onStep?.({text: `download ${volume} on ${node}`})
     const download = {url, filename: name, content: 'import' as const, ...defined({checksum})}
     const task = {type: 'download' as const, start: () => this.downloads.start(node, storage, download)}
@@ -95,6 +99,7 @@ export function importStorage(
   const allowed = named === undefined ? suitable : suitable.filter((nodeStorage) => nodeStorage.storage === named)
   const chosen = defaultFileStorage(allowed)
   if (chosen !== undefined) return ok({...chosen, choice: choiceAmong(chosen, allowed, '--image-storage')})
+
   const onNode = storages.filter((nodeStorage) => nodeStorage.node === node)
   const names = suitable.map((nodeStorage) => nodeStorage.storage)
   return fail(

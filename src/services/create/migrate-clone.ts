@@ -41,9 +41,11 @@ export async function migrationRoutes(
   const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
   const source = copies.find(({node}) => online.includes(node))
   if (linked || source === undefined) return routes
+
   const spreads = request.node === undefined && request.hasSiblings === true && request.detach !== true
   for (const target of online.filter((node) => spreads || node === request.node)) {
     if (copies.some(({node}) => node === target)) continue
+
     const config = await readConfig(source).unwrapOr({})
     const {storage} = creationOn(target, request.layers)
     const route = migrationRoute({source, config, target, storage, format}, resources)
@@ -51,6 +53,7 @@ export async function migrationRoutes(
   }
 
   if (routes.size === 0 || (await mayMigrate(pve, request))) return routes
+
   const reason = `the clone must be migrated from ${source.node}, which needs the privilege VM.Migrate`
   return new Map([...routes.keys()].map((node) => [node, reason]))
 }
@@ -96,6 +99,7 @@ export function migrationNotes(type: GuestType, migration?: CloneMigration): str
 /** The `qm` or `pct` command that migrates a clone; none without a migration. */
 export function nativeMigration(type: GuestType, vmid: number, migration?: CloneMigration): NativeLine[] {
   if (migration === undefined) return []
+
   const flags = {[type === 'qemu' ? 'targetstorage' : 'target-storage']: migration.storage}
   return [{node: migration.from, command: guestCommand(type, 'migrate', [vmid, migration.to], flags)}]
 }

@@ -156,8 +156,10 @@ function needsOn(
 ): string | readonly StorageNeed[] {
   const volume = volumeOn(found, node)
   if (volume.isErr()) return volume.error
+
   const storage = storageOn(request, node, resources)
   if (storage.isErr()) return storage.error.message
+
   const {layers, setup} = request
   return containerStorageNeeds({creation: creationOn(node, layers), setup, storage: storage.value.storage})
 }
@@ -190,6 +192,7 @@ function fetchLine(source: ContainerSource, node: string, volume: string): Nativ
   const [storage = '', path = ''] = volume.split(':')
   const file = path.slice(path.lastIndexOf('/') + 1)
   if (source.kind !== 'oci') return {node, command: `pveam download ${storage} ${file}`}
+
   const pull = {reference: source.reference, filename: file.replace(/\.tar$/, '')}
   return {node, command: pveshCommand('post', `/nodes/${node}/storage/${storage}/oci-registry-pull`, pull)}
 }

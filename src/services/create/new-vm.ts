@@ -95,6 +95,7 @@ export function findVmFiles(
     const sizes = new Map<string, number>()
     for (const volume of namedVolumes(hardware, source)) {
       if (unresolved.some(({text}) => text === volume)) continue
+
       const found = yield* await pve.service(VolumeFinder).nodesWith(volume, resources, request.node)
       sizes.set(volume, found.sizeBytes ?? 0)
       const owner = ownerNode(volume, resources)
@@ -122,6 +123,7 @@ function accessDefaults(
     Object.keys(cloudInit).length > 0 ||
     cloudInitDrive(hardware.options) !== undefined
   if (defaultKey === undefined || !usesCloudInit) return NO_DEFAULTS
+
   const nics = hardware.netless === true ? {} : {net0: ''}
   return cloudInitDefaults(defaultKey, nics, {...hardware.options, ...cloudInit})
 }
@@ -222,6 +224,7 @@ export function imageGrowth(
   node: string,
 ): Pick<SetupSteps, 'allowsLargerDisk' | 'diskBytes'> {
   if (source.kind !== 'image') return {}
+
   const {diskBytes} = creationOn(node, layers)
   if (diskBytes !== undefined) return {diskBytes}
   return minDiskBytes === undefined ? {} : {diskBytes: minDiskBytes, allowsLargerDisk: true}
@@ -235,6 +238,7 @@ async function withDrivers(
   resources: ClusterResources,
 ): Promise<VmHardware> {
   if (source.kind !== 'iso' || !lacksDrivers(hardware)) return hardware
+
   const listed = await pve.service(VolumeFileService).listIn('iso', resources, {node})
   const discs = listed.map(({files}) => files.filter(({name}) => isDriverDisc(name))).unwrapOr([])
   const drivers = discs.toSorted((a, b) => naturalOrder(a.name, b.name)).at(-1)?.volume
@@ -246,17 +250,21 @@ function needsOn(vms: NewVms, node: string, resources: ClusterResources): Failur
   const {cloudInit, request, sizes} = vms
   const resolved = imagesOn(vms, node)
   if (resolved.isErr()) return resolved.error.message
+
   const {source} = resolved.value
   const {hardware, layers} = request
   const storage = storageOn(vms, node, resources)
   if (storage.isErr()) return storage.error.message
+
   const creation = {...creationOn(node, layers), ...defined({diskBytes: imageGrowth(request, node).diskBytes})}
   const question = {cloudInit, creation, hardware, storage: storage.value.storage, sizes}
   if (source.kind !== 'image' || source.image.kind !== 'url') {
     return storageNeeds({...question, source: sourceOn(source, undefined)})
   }
+
   const target = importStorage(node, resources.storages, source.imageStorage)
   if (target.isErr()) return target.error
+
   const from = `${target.value.storage}:import/${source.image.file}`
   return storageNeeds({...question, source: {kind: 'image', from}})
 }
@@ -281,11 +289,13 @@ function downloadOn(
 ): ResultAsync<Download | undefined, Failure> {
   return safeTry(async function* () {
     if (source.kind !== 'image' || source.image.kind !== 'url') return ok(undefined)
+
     const {image} = source
     const storage = yield* importStorage(node, storages, source.imageStorage)
     if (!downloads.has(node)) {
       downloads.set(node, {image, file: yield* await pve.service(ImageService).find(image, node, storage)})
     }
+
     return ok(downloads.get(node))
   })
 }
@@ -302,6 +312,7 @@ function imagesOn(
     if (source.kind === 'image' && source.image.kind === 'volume') {
       source = {...source, image: {kind: 'volume', volume: resolveVolume(source.image.volume)}}
     }
+
     return {images, source, cdroms: vms.request.hardware.cdroms?.map(resolveVolume) ?? []}
   })
 }
@@ -325,6 +336,7 @@ function fetchImages(
 
     for (const {transfer} of images) {
       if (transfer === undefined) continue
+
       const {task} = yield* transfer(options)
       steps.push({step: 'download', ...defined({task})})
     }
@@ -362,6 +374,7 @@ function namedVolumes(hardware: VmHardware, source: NewSource): string[] {
 /** @param file downloaded image; its storage determines the volume ID */
 export function sourceOn(source: NewSource, file: ImageFile | undefined): NewVmSource {
   if (source.kind !== 'image') return source
+
   const {image} = source
   if (image.kind === 'url') return {kind: 'image', from: file?.volume ?? `:import/${image.file}`}
   return {kind: 'image', from: image.kind === 'path' ? image.path : image.volume}
@@ -370,6 +383,7 @@ export function sourceOn(source: NewSource, file: ImageFile | undefined): NewVmS
 function reportSource(source: NewSource, file: ImageFile | undefined): GuestSource {
   const found = sourceOn(source, file)
   if (found.kind !== 'image') return found
+
   const url = source.kind === 'image' && source.image.kind === 'url' ? source.image.url : undefined
   return {
     kind: 'image',

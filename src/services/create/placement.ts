@@ -99,6 +99,7 @@ export function placeNewGuest(
     const creation = creationOn(node, request.layers)
     return {...creation, bridge: creation.bridge ?? (await reach.defaultBridge(node))}
   }
+
   const volumesOn = (node: string): readonly StorageNeed[] => {
     const needs = storagesOn(node)
     return typeof needs === 'string' || 'message' in needs ? [] : needs.map(mostlyEmpty)

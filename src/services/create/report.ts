@@ -55,6 +55,7 @@ export function startAndWaitSteps(request: PlacedGuest['request']): string[] {
 function startSteps({firstBoot, setupScript, start}: PlacedGuest['request']): string[] {
   if (setupScript !== undefined) return ['start', 'wait for the network', 'run the script in the container over SSH']
   if (firstBoot === undefined) return start ? ['start'] : []
+
   const steps = ['upload a cloud-init seed image', 'start']
   if (firstBoot.userData?.format === 'other') return steps
   if (firstBoot.installsAgent) steps.push('install the guest agent if it is missing')

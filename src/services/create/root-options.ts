@@ -25,9 +25,11 @@ export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<Num
   if (isPrivileged && request.refuseRootOptions) return errAsync(privilegedRefusal())
   if (keys.length === 0) return okAsync(guest)
   if (!rootLogin && ssh === undefined) return errAsync(rootRefusal(change, 'this command does not use SSH'))
+
   const refusal = untrustedSource(request, keys)
   if (refusal !== undefined) return errAsync(refusal)
   if (ssh === undefined) return okAsync(guest)
+
   const early = creation.kind === 'create' ? keys.find(isNeededAtCreation) : undefined
   if (early !== undefined) {
     return errAsync(rootRefusal(change, `${early} of a new ${guestNoun(type)} cannot be set over SSH`))
@@ -37,6 +39,7 @@ export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<Num
     const noted = {...guest, notes: [...(guest.notes ?? []), rootNote(change)]}
     // A clone gets all its options after the creation anyway.
     if (creation.kind === 'clone') return noted
+
     // Without nesting, the creation task warns about systemd.
     const keepsNesting =
       creation.parameters['unprivileged'] === true && /\bnesting=1/.test(rootOptions['features'] ?? '')
@@ -60,6 +63,7 @@ export function untrustedSource(
 ): Failure | undefined {
   if (keys.length === 0) return undefined
   if (refuseRootOptions) return fileRefusal(keys)
+
   // Any project file may set the storage, which starts the value of a disk. A path would make it a disk of the node.
   const defaults = [layers.defaults, layers.machineClass, ...Object.values(layers.nodeDefaults)]
   if (!defaults.some((layer) => layer?.storage?.includes('/'))) return undefined

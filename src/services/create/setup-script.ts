@@ -62,6 +62,7 @@ export interface SetupScript {
 export function checkScriptRoute(script: SetupScript | undefined, node: string): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     if (script === undefined) return ok()
+
     const obstacle = yield* ResultAsync.fromSafePromise(shellObstacle(node, script.ssh))
     if (obstacle === undefined) return ok()
     return fail('refused', `--user-data needs SSH to the container's node, but ${obstacle.reason}`, {
@@ -93,10 +94,12 @@ export function runSetupScript(
       if (conditions.length > 0) {
         yield* await pve.service(WaitService).wait(container, {conditions, any: false, startedByUs: true}, options)
       }
+
       // The container may be on another node than planned.
       yield* checkScriptRoute(script, container.node)
       const late = checkDeadline(options, pve.clock, guestLabel(container))
       if (late !== undefined) return err(late)
+
       yield* retryIfLocked(() => recordState(pve, container, 'started'))
       yield* recordEnd(pve, container, script, new ResultAsync(execute(pve, container, script, runId, options)))
     }
@@ -126,6 +129,7 @@ async function warnOfMissingProgram(container: GuestOnNode, script: SetupScript,
   const log = await readLog(container, script).unwrapOr(new Uint8Array())
   const line = missingProgramLine(Buffer.from(log).toString())
   if (line === undefined) return
+
   const masked = maskScriptLine(line, script.userData)
   options.onWarning?.(`the script in ${guestLabel(container)} exited with 0, but a program was missing: ${masked}`)
 }
@@ -142,6 +146,7 @@ function recordEnd(
   return safeTry(async function* () {
     const end = yield* pending
     if (end.exitCode === 0) return record('done')
+
     ignoreFailure(await record('failed'), 'the next command reads the exit code in the container')
     const log = await readLog(container, script).unwrapOr(new Uint8Array())
     return err(scriptFailure(end, log, script.userData))
@@ -163,8 +168,10 @@ function recordState(
     if (state === 'started' && readFirstBootState(container, config) !== 'pending') {
       return fail('conflict', 'another command has already started the script')
     }
+
     const notes = notesWithState(container, config, state)
     if (Object.keys(notes).length === 0) return ok()
+
     const values = {...notes, digest: String(config['digest'])}
     const what = `record the setup of ${guestLabel(container)}`
     return pve.repository(ConfigRepository).change(container, what, values, {inTask: false})

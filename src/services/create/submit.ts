@@ -176,6 +176,7 @@ export class NewGuestService extends Service {
     const started = await this.start(creation, options)
     if (started.isErr()) return err(started.error)
     if (options.detach !== true) return this.wait(started.value, options)
+
     const {upid, vmid} = started.value
     return ok({vmid, task: {upid, outcome: 'ok', exitStatus: '', durationSeconds: 0}})
   }
@@ -204,6 +205,7 @@ export class NewGuestService extends Service {
     if (found.isErr()) {
       return this.retry({creation, vmid, races}, withGuestDetails(found.error, creation, vmid), options)
     }
+
     if (options.detach === true) await new PoolGuard(this.pve, creation.writes, options).leaveUnwatched()
     return ok({creation, vmid, upid: found.value, isAnswered, races})
   }
@@ -212,6 +214,7 @@ export class NewGuestService extends Service {
   async wait(running: RunningCreation, options: ApplyOptions): Promise<Result<SubmittedGuest, Failure>> {
     const ended = await this.taskResult(running, options)
     if (ended.isOk()) return ok({vmid: running.vmid, task: ended.value})
+
     const again = await this.retry(running, ended.error, options)
     return again.isErr() ? err(again.error) : this.wait(again.value, options)
   }
@@ -247,6 +250,7 @@ export class NewGuestService extends Service {
     } else if (races.count < MAX_RACES && canRetry(creation, failed)) {
       races.lost.add(vmid)
       if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)
+
       await this.vmids.pause(++races.count, options)
     } else {
       return err(failed)
@@ -261,6 +265,7 @@ function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: 
   const detailed = withDetails(failed, {vmid, name, node})
   // A restore reports its remains itself, and other tasks remove the guest if they fail.
   if (!hasFilledPool(failed) || leavesRemains || hasTaskEnded(failed)) return detailed
+
   const remove = homelab`proxmox ${topicOf(writes.type)} delete ${vmid}`
   return {...detailed, hint: prose`${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
 }

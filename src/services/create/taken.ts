@@ -54,6 +54,7 @@ export class TakenCheck extends Service {
     const copied = copiedAddresses(copy)
     const warnings = copied.map(({warning}) => warning)
     if (!start || allowDuplicate) return ok(warnings)
+
     for (const {address, command} of copied) {
       if (!isShared && (await this.addresses([address], resources)).isOk()) continue
       return fail('conflict', `${copy.name} would start with the same static address as another guest: ${address}`, {
@@ -93,6 +94,7 @@ export class TakenCheck extends Service {
 
       return err(taken)
     }
+
     return new ResultAsync(explained())
   }
 
@@ -102,6 +104,7 @@ export class TakenCheck extends Service {
    */
   async addresses(addresses: readonly string[], {guests, nodes}: ClusterResources): Promise<Result<void, Failure>> {
     if (addresses.length === 0) return ok(undefined)
+
     const desired = new Map(addresses.map((address) => [comparable(address), address]))
     const online = new Set(nodes.filter(({status}) => status === 'online').map(({node}) => node))
     const done = await fanOut(
@@ -112,6 +115,7 @@ export class TakenCheck extends Service {
         const config = (await this.guests.config(guest)).unwrapOr<Record<string, unknown>>({})
         // A template build only borrows an address, and a repeated command must be able to clean up after it.
         if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return ok(undefined)
+
         const used = parseNics(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)

@@ -64,6 +64,7 @@ function templateToClone({
   source,
 }: VmCreateRequest): TemplateClone | undefined {
   if (source.kind !== 'template') return undefined
+
   // The description is sent with the clone request itself.
   const {description, ...options} = hardware.options
   const changesOn = (node?: string) => ({
@@ -88,6 +89,7 @@ function templateToClone({
 /** Refuses to wait for a condition that needs the guest agent, if the VM will not have one. */
 function checkAgent({firstBoot, hardware, source, waitFor}: VmCreateRequest): Result<void, Failure> {
   if (firstBoot?.installsAgent === true) return ok(undefined)
+
   const {agent = source.kind === 'template' ? undefined : '0'} = hardware.options
   // The template may have enabled the agent.
   const agentEnabled = agent === undefined ? undefined : !/^(?:enabled=)?0/.test(String(agent))
@@ -99,6 +101,7 @@ function checkAgent({firstBoot, hardware, source, waitFor}: VmCreateRequest): Re
   }
   const hopeless = waitFor.find((condition) => checkConditionByStatus(condition, now)?.state === 'impossible')
   if (hopeless === undefined) return ok(undefined)
+
   const message = `--wait-for ${hopeless.text} needs the guest agent`
   return fail('usage', message, {
     hint: 'Add --agent if the guest agent is installed on the disk, or use another condition',

@@ -84,6 +84,7 @@ export class DiskPlaceService extends Service {
     const change = {guest, set: rootOptionsIn(guest.type, planned.set ?? {})}
     return safeTry(async function* () {
       if (ssh === undefined || !(planned.key in change.set) || (await isRootLogin(pve))) return ok(planned)
+
       yield* checkAsRoot(pve, ssh, change)
       const send = () => setAsRoot(pve, ssh, change, settings.digest).map(() => undefined)
       return ok({...planned, send, warnings: [...(planned.warnings ?? []), rootNote(change)]})
@@ -154,6 +155,7 @@ export class DiskPlaceService extends Service {
   ): ResultAsync<{storage: string; warnings: string[]}, Failure> {
     const known = requested ?? usualStorage(target)
     if (known !== undefined) return okAsync({storage: known, warnings: []})
+
     const {guest} = target
     return this.cluster
       .resources()
@@ -217,11 +219,13 @@ function diskToKeep(
 ): Result<GuestDisk | undefined, Failure> {
   // An existing volume is identified by its ID, so another volume in its slot is a conflict.
   if (keepExisting !== true || spec.source.kind === 'volume') return ok(undefined)
+
   const disks = disksOf(guest.type, settings).filter(({pending, unused}) => !unused && pending !== 'remove')
   if (guest.type === 'lxc') return ok(disks.find(({mountPath}) => mountPath === spec.options.get('mp')))
   if (slot === undefined || !/\d$/.test(slot)) {
     return fail('usage', '--if-not-exists needs --slot', {hint: 'Name the disk, e.g. --slot scsi1'})
   }
+
   return ok(disks.find(({key, kind}) => key === slot && kind === 'disk'))
 }
 
@@ -237,6 +241,7 @@ function slotFor(
   const path = spec.options.get('mp')
   const rival = path === undefined ? undefined : diskMountedAt(settings, path)
   if (rival !== undefined) return err(mountTaken(guest, rival, path ?? ''))
+
   const place: Result<string, Failure> =
     drive === undefined
       ? freeDiskSlot(guest, settings, requested ?? (volume?.content === 'iso' ? 'ide' : undefined))

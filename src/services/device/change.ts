@@ -163,6 +163,7 @@ export class DeviceChanges extends Service {
     const change = {...guestOnNode(guest), action, key}
     const request = send ?? (set === undefined ? undefined : () => this.change(target, what, set))
     if (request === undefined) return okAsync({...change, changed: false, ...facts})
+
     const volumes = copy === undefined ? [] : [copy]
     const guard = new PoolGuard(this.pve, {node: guest.node, type: guest.type, volumes}, options)
     const sent = this.send(target, request, key)

@@ -14,6 +14,7 @@ export async function passedThroughControllers(
   config: Readonly<Record<string, unknown>>,
 ): Promise<string[]> {
   if (!Object.keys(config).some((key) => key.startsWith('hostpci'))) return []
+
   const controllers = await pve.repository(PhysicalDiskRepository).controllers(node)
   const mappings = await pve.repository(MappingRepository).list('pci')
   return diskControllers(config, controllers.unwrapOr([]), mappings.unwrapOr([]))

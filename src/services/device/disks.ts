@@ -128,6 +128,7 @@ export class DiskService extends Service {
     const {guest, settings} = target
     const disk = diskAt(guest.type, settings, key)
     if (disk?.sizeBytes === undefined || !hasStalePendingSize(disk)) return okAsync(target)
+
     const value = (settings.next[key] ?? '').replace(/(?<=(?:^|,)size=)[^,]*/, proxmoxSize(disk.sizeBytes))
     const what = `update the pending size of ${key} of ${guestLabel(guest)}`
     return this.changes.devices

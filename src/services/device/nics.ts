@@ -134,6 +134,7 @@ export class NicService extends Service {
       .orElse((failed) => (failed.kind === 'permission' ? okAsync<string[], Failure>([]) : errAsync(failed)))
       .andThen((bridges) => {
         if (bridges.length === 0 || bridges.includes(bridge)) return ok(undefined)
+
         const near = closest(bridge, bridges)
         return fail('not-found', `bridge "${bridge}" not found on node ${node}, or not visible to this user`, {
           hint: `${near === undefined ? '' : `Did you mean "${near}"? `}Available bridges: ${bridges.sort().join(', ')}`,
@@ -149,6 +150,7 @@ function completed({guest, settings}: DeviceTarget, spec: NetSpec): Result<NetSp
   const nics = nicsOf(type, settings)
   const bridge = spec.get('bridge') ?? nics.find((nic) => nic.bridge !== undefined)?.bridge ?? DEFAULT_BRIDGE
   if (type === 'qemu') return ok(new Map([...spec, ['bridge', bridge]]))
+
   const name = spec.get('name') ?? freeInterface(settings)
   const rival = nics.find((nic) => nic.interface === name || nic.next?.interface === name)
   if (rival !== undefined) {

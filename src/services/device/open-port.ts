@@ -65,11 +65,14 @@ export class OpenPortService extends Service {
     const parameters = {type: 'in', action: 'ACCEPT', ...port, ...(from !== undefined && {source: from})}
     const found = await this.places.firewall({guest: String(guest.vmid)}, true)
     if (found.isErr()) return err(found.error)
+
     const place = found.value
     const rules = await this.entries.list(RULE, place)
     if (rules.isErr()) return err(rules.error)
+
     const gaps = await this.gaps(guest)
     if (gaps.isErr()) return err(gaps.error)
+
     const ruleExists = rules.value.some((rule) => isSame(rule, parameters))
     const creation = ruleExists ? undefined : await this.entries.planCreate(RULE, place, '', {parameters})
     if (creation?.isErr() === true) return err(creation.error)
@@ -107,6 +110,7 @@ export class OpenPortService extends Service {
     const command = guest.type === 'lxc' ? 'lxc' : 'vm'
     const nics = await this.nics.list(guest)
     if (nics.isErr()) return err(nics.error)
+
     const gaps = nics.value
       .filter(({firewall}) => !firewall)
       .map(({key: nic}) => ({
@@ -130,9 +134,11 @@ export class OpenPortService extends Service {
     for (const {choice, flags, message, missing} of levels) {
       const place = await this.places.firewall(choice)
       if (place.isErr()) return err(place.error)
+
       const options = await this.entries.show(FIREWALL_OPTIONS, place.value, '')
       if (options.isErr()) return err(options.error)
       if (options.value['enabled'] === true) continue
+
       all.push({
         gap: {missing, message, fix: homelab`proxmox firewall options set ${flags} --enabled`},
         step: async () =>

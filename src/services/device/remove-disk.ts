@@ -148,6 +148,7 @@ export class DiskReleaseService extends Service {
   #removeUnused({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceTarget, Failure> {
     const kept = diskWithVolume('lxc', settings, disk.volume)
     if (kept === undefined || !kept.unused) return okAsync({guest, settings})
+
     const what = `remove ${kept.key}, which was ${disk.key}, of ${guestLabel(guest)}`
     return this.changes.change({guest, settings}, what, {delete: kept.key}).andThen(() => this.changes.read(guest))
   }
@@ -157,6 +158,7 @@ export class DiskReleaseService extends Service {
     const {key, storage, volume} = disk
     const left = diskAt(guest.type, settings, key)
     if (left !== undefined) return okAsync({disk: left, volume, restartNeeded: true})
+
     const kept = diskWithVolume(guest.type, settings, volume)
     const facts = {volume, ...(kept !== undefined && {keptAs: kept.key})}
     if (storage === undefined) return okAsync({...facts, destroyed: false})
@@ -204,6 +206,7 @@ function detachResult({key, volume}: GuestDisk) {
   return ({guest, settings}: DeviceTarget): ResultAsync<DeviceFacts, Failure> => {
     const left = diskAt(guest.type, settings, key)
     if (left !== undefined) return okAsync({disk: left, volume, restartNeeded: true})
+
     const kept = diskWithVolume(guest.type, settings, volume)
     return okAsync({volume, ...(kept !== undefined && {keptAs: kept.key})})
   }

@@ -36,6 +36,7 @@ export function planDiskOptions(
         facts: {disk, ...(disk.pending !== undefined && {restartNeeded: true})},
       })
     }
+
     const path = options['mp']
     if (path !== undefined) {
       const rival = diskMountedAt(settings, path)

@@ -51,6 +51,7 @@ export const CHECKS = {
   quorum: (facts) =>
     facts.status().andThen((status) => {
       if (status.cluster === undefined) return okAsync([])
+
       const nodes = facts.pve.repository(NodeRepository)
       return facts
         .within(
@@ -90,6 +91,7 @@ export const CHECKS = {
               const node = nodes.find(({target}) => target === guest.node)
               // Without Sys.Audit on the node, tasks of other users that hold a lock are not visible.
               if (node?.ok === false) return errAsync(node.error)
+
               const unlock = facts.pve.service(UnlockService)
               return unlock.plan(guest).map(({preview}) => ({...preview, guest}))
             },
@@ -255,6 +257,7 @@ function haDisks(facts: Facts, {services}: HaStatus, resources: ClusterResources
   // A guest in the state `error` has its own finding, and may already be on the wrong node.
   const active = services.filter(({state}) => isRecoveredByHa(state) && state !== 'error')
   if (active.length === 0) return okAsync([])
+
   const vmids = readHaResources(active.map(({id}) => id).join(','))
   const stranding = facts.pve.service(HaStrandingService)
   return ResultAsync.combine([facts.guests(), facts.within(stranding.facts(resources), SEVERAL_REQUESTS)] as const)

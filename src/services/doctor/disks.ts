@@ -20,6 +20,7 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
     if (!seesVolumes(yield* facts.permissions())) {
       return fail('permission', 'Datastore.Allocate on /storage is required to see all disks')
     }
+
     const storages = yield* facts.storages()
     const {guests} = yield* facts.resources()
     const detached = yield* facts.ofEach(
@@ -41,6 +42,7 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
 
     const references = await allReferences(facts, hidden.length > 0)
     if (references.isErr()) return ok([...unavailable, notChecked('disks', references.error)])
+
     // The ID of a linked clone's disk begins with the ID of its base.
     const usesOf = (volume: string) =>
       references.value.filter((reference) => refersTo(reference, volume) || reference.volume.startsWith(`${volume}/`))
@@ -56,12 +58,14 @@ function allReferences(facts: Facts, hasHiddenGuests: boolean): ResultAsync<Volu
     if (hasHiddenGuests || !seesGuests(yield* facts.permissions())) {
       return fail('permission', 'VM.Audit on every guest is required to see which disks are in use')
     }
+
     const {guests} = yield* facts.resources()
     const responding = yield* facts.respondingNodes()
     const unreachable = guests.find(({node}) => !responding.has(node))
     if (unreachable !== undefined) {
       return fail('node-offline', `cannot see which disks the guests on ${unreachable.node} use`)
     }
+
     const volumeUse = facts.pve.service(VolumeUseService)
     const references = yield* facts.ofEach(guests, (guest) => volumeUse.references(guest), nameOf, SEVERAL_REQUESTS)
     const failed = references.find((result) => !result.ok)

@@ -145,6 +145,7 @@ export class Facts {
         return this.ofEach(places, ({node, storage}) => storages.volumes(node, storage)).map((listed) =>
           known.map((nodeStorage): StorageOnNode => {
             if (stalled.includes(nodeStorage.node)) return {...nodeStorage, isSkipped: true}
+
             const result = listed[places.indexOf(nodeStorage)]
             if (result === undefined) return nodeStorage
             return result.ok
@@ -214,6 +215,7 @@ export class Facts {
     let timeouts = 0
     const answer = async (target: I): Promise<Result<T, Failure>> => {
       if (timeouts >= MAX_TIMEOUTS) return fail('timeout', `skipped after ${MAX_TIMEOUTS} requests without an answer`)
+
       const result = await this.within(ask(target), patience)
       timeouts = result.isErr() && result.error.kind === 'timeout' ? timeouts + 1 : 0
       return result
@@ -244,6 +246,7 @@ export class Facts {
   private once<T>(name: string, read: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
     const known = this.#read.get(name) as ResultAsync<T, Failure> | undefined
     if (known !== undefined) return known
+
     const first = read()
     this.#read.set(name, first)
     return first

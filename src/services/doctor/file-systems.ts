@@ -52,6 +52,7 @@ export async function readFileSystems(
   const askInTurn = async (queue: readonly Guest[], limit: AbortSignal): Promise<void> => {
     for (const guest of queue) {
       if (limit.aborted) return
+
       // This entry remains if the time runs out during the request.
       readings.set(guest.vmid, {guest, fileSystems: listedFileSystems(guest)})
       readings.set(guest.vmid, guest.type === 'lxc' ? await readContainer(pve, guest) : await readVm(pve, guest))
@@ -78,6 +79,7 @@ async function readContainer(pve: Pve, guest: Guest): Promise<GuestFileSystems> 
 async function readVm(pve: Pve, guest: Guest): Promise<GuestFileSystems> {
   const fileSystems = writableFileSystems(await pve.repository(AgentRepository).query(guest, 'get-fsinfo').unwrapOr([]))
   if (!fileSystems.some(isAlmostFull)) return {guest, fileSystems}
+
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr({})
   const [disk, ...others] = Object.entries(config)
     .filter(([key]) => isDiskKey('qemu', key))

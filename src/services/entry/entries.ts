@@ -63,6 +63,7 @@ function isSameRule(row: FoundEntry['row'], requested: Parameters): boolean {
     const text = String(rule[key] ?? defaults[key])
     return key === 'source' || key === 'dest' ? storedAddress(text) : text
   }
+
   return Object.keys({...row, ...requested})
     .filter((key) => !['digest', 'errors', 'ipversion', 'pos'].includes(key))
     .every((key) => textOf(row, key) === textOf(requested, key))
@@ -104,13 +105,16 @@ export class EntryService extends Service {
         hint: `Proxmox VE would rename it, and rules with your spelling would not find it. Use "${id.toLowerCase()}"`,
       })
     }
+
     const request = this.entries.requestFor(kind, place, 'post', id, {...parameters, ...secrets})
     const checked = await this.releases.version().andThen((release) => this.entries.check(kind, id, request, release))
     if (checked.isErr()) return err(checked.error)
+
     const plan = this.planFor(kind, 'post', id, request, parameters)
     if (kind.isNumbered !== true) {
       const all = await this.list(kind, place)
       if (all.isErr()) return err(all.error)
+
       const hasSetCommand = Object.values(kind.fields).some(({flag, isFixed}) => flag !== undefined && isFixed !== true)
       if (all.value.some((entry) => isNamed(kind, entry, id))) {
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
@@ -119,14 +123,17 @@ export class EntryService extends Service {
           details: {id},
         })
       }
+
       return ok(plan)
     }
 
     const rules = await this.entries.list(kind, place)
     // A login may be allowed to add rules but not to list them.
     if (rules.isErr()) return rules.error.kind === 'permission' && !isUnique ? ok(plan) : err(rules.error)
+
     const same = rules.value.find(({row}) => isSameRule(row, request.parameters))
     if (same === undefined) return ok(plan)
+
     const message = `this ${kind.noun} already exists`
     if (isUnique) return fail('already-exists', `${message} at position ${same.entry.id}`, {isDefinite: true})
     // The warning names no position, because the new rule shifts all others.
@@ -142,6 +149,7 @@ export class EntryService extends Service {
     const [release, found] = [await this.releases.version(), await this.find(kind, place, id)]
     if (release.isErr()) return err(release.error)
     if (found.isErr()) return err(found.error)
+
     const {entry, row} = found.value
     const requestOf = (all: Parameters) => this.entries.requestFor(kind, place, 'put', entry.id ?? '', all, row)
     const resets = resetsOf(kind, unset)
@@ -153,6 +161,7 @@ export class EntryService extends Service {
         hint: prose`See: ${homelab`proxmox ${kind.topic.split(' ')} set --help`}`,
       })
     }
+
     const all = {...repeatedFrom(kind, entry, unset), ...changes}
     const request = await this.entries.withDigest(requestOf({...all, ...secrets}), row, release.value)
     const before = Object.fromEntries(
@@ -218,6 +227,7 @@ export class EntryService extends Service {
     return this.entries.list(kind, place).andThen((all) => {
       const found = all.find(({entry}) => isNamed(kind, entry, id))
       if (found !== undefined) return this.entries.read(kind, place, found.row)
+
       const near = closest(id, compact(all.map(({entry}) => entry.id)))
       return fail('not-found', `${kind.noun} "${id}" not found`, {
         isDefinite: true,

@@ -96,6 +96,7 @@ export class PendingService extends Service {
       answer = (await this.nodes.status(node)).map(() => undefined)
       return answer.isOk() ? answer : undefined
     }
+
     const late = (): Result<void, Failure> =>
       answer.mapErr((failed) => (failed.kind === 'interrupted' ? failed : unreachableAfterReload(node, upid)))
     const deadline = awakeTime(this.clock) + UNRESPONSIVE_MS

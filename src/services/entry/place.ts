@@ -55,6 +55,7 @@ export class PlaceService extends Service {
     if ([group, guest, node].filter((scope) => scope !== undefined).length > 1) {
       return failAsync('usage', 'only one of --guest, --node and --group can be used')
     }
+
     if (group !== undefined) return okAsync({base: '/cluster/firewall/groups/{group}', values: {group}})
     if (node !== undefined) return this.node(node).map((name) => ({base: `/nodes/{node}${end}`, values: {node: name}}))
     if (guest === undefined) return okAsync({base: `/cluster${end}`, values: {}})
@@ -68,6 +69,7 @@ export class PlaceService extends Service {
   node(named: string | undefined): ResultAsync<string, Failure> {
     return this.cluster.resources('node').andThen((resources) => {
       if (named !== undefined) return checkNode(named, undefined, resources).map(() => named)
+
       const [only, ...others] = resources.nodes.map(({node}) => node).sort(naturalOrder)
       return only !== undefined && others.length === 0
         ? ok(only)

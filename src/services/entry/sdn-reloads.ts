@@ -46,6 +46,7 @@ export function checkSdnReloads(pve: Pve, upid: string, options: WaitOptions): R
 function errorInLog(log: readonly string[], node: string): string {
   const start = log.indexOf(`${node}: reloading network config`)
   if (start === -1) return ''
+
   const rest = log.slice(start + 1)
   const end = rest.findIndex((line) => /^(?:TASK |\S+: (?:reloading network config|node is offline)$)/.test(line))
   const output = end === -1 ? rest : rest.slice(0, end)

@@ -29,6 +29,7 @@ export class TemplateCatalogService extends Service {
   async catalog(node: string | undefined): Promise<Result<AvailableTemplate[], Failure>> {
     const requested = (await this.cluster.resources()).andThen((resources) => nodeToAsk(resources, node))
     if (requested.isErr()) return err(requested.error)
+
     const offered = await this.templates.offered(requested.value)
     return offered.map((rows) =>
       rows
@@ -44,8 +45,10 @@ export class TemplateCatalogService extends Service {
   async tags({repository}: OciReference, node: string | undefined): Promise<Result<AvailableTemplate[], Failure>> {
     const gate = await requireOci(this.releases)
     if (gate.isErr()) return err(gate.error)
+
     const requested = (await this.cluster.resources()).andThen((resources) => nodeToAsk(resources, node))
     if (requested.isErr()) return err(requested.error)
+
     const tags = await this.templates.ociTags(requested.value, repository)
     return tags.map((all) =>
       all.map((tag) => ({name: `oci:${repository}:${tag}`, source: 'oci', package: repository, version: tag})),
@@ -56,6 +59,7 @@ export class TemplateCatalogService extends Service {
 function nodeToAsk(resources: ClusterResources, node: string | undefined): Result<string, Failure> {
   const unknown = checkNodeAndStorage(resources, {node})
   if (unknown !== undefined) return err(unknown)
+
   const online = resources.nodes.filter(({status}) => status === 'online').map((nodeEntry) => nodeEntry.node)
   const requested = node ?? online.sort(naturalOrder)[0]
   return requested === undefined ? fail('node-offline', 'no node is online') : ok(requested)

@@ -52,6 +52,7 @@ export class FileTransfers extends Service {
   /** The best storage that already has the file, so that a repeated command makes no second copy; or else the best one. */
   async choosePlace(content: FileContent, name: string, places: FilePlaces): Promise<FilePlace> {
     if (places.length === 1) return places[0]
+
     // A storage that cannot be listed must not prevent the use of another.
     const existing = await Promise.all(
       places.map((place) => this.findExisting({content, name, place}).unwrapOr(undefined)),
@@ -97,13 +98,16 @@ export class FileTransfers extends Service {
     const volume = volumeId(content, place, name)
     const label = fileLabel({...place, volume})
     if (options.detach === true) return ok({...fileFrom({volume, content}, place), changed: true, upid})
+
     const task = await this.tasks.waitOk(upid, `transfer of ${label}`, options)
     if (task.isErr()) return err(await this.withRemains(arrival, task.error))
+
     const now = await this.findExisting(arrival)
     if (now.isErr()) return err({...now.error, upid})
     if (now.value === undefined) {
       return fail('task-failed', `the task ended with OK, but ${label} does not exist`, {upid})
     }
+
     return checkSize(arrival, now.value, upid).map((stored) => ({
       ...fileFrom(stored, place),
       changed: true,
@@ -117,6 +121,7 @@ export class FileTransfers extends Service {
     const sent = await startTask(this.pve, {node: place.node, type: task.type, isOurs}, task.start, options)
     const arrived = sent.isErr() ? err(sent.error) : await this.finish(download, sent.value, options)
     if (arrived.isOk() || isTaskStillRunning(arrived.error)) return arrived
+
     // A node only stores complete downloads, so an existing file means that another client downloaded it first.
     const now = (await this.findExisting(download)).unwrapOr(undefined)
     return now === undefined || checkSize(download, now).isErr()
@@ -129,6 +134,7 @@ export class FileTransfers extends Service {
     const now = isTaskStillRunning(failed) ? undefined : (await this.findExisting(arrival)).unwrapOr(undefined)
     const {before} = arrival
     if (now === undefined || (before?.sizeBytes === now.sizeBytes && before?.createdAt === now.createdAt)) return failed
+
     const remains = prose`${now.volume} is incomplete. To delete it: ${deleteCommand(arrival)}`
     return {
       ...failed,
@@ -142,6 +148,7 @@ export class FileTransfers extends Service {
 function checkSize(arrival: FileTransfer, stored: Volume, upid?: string): Result<Volume, Failure> {
   const {place, sizeBytes} = arrival
   if (sizeBytes === undefined || stored.sizeBytes === undefined || stored.sizeBytes === sizeBytes) return ok(stored)
+
   const label = fileLabel({...place, volume: stored.volume})
   return fail('task-failed', `${label} has ${stored.sizeBytes} bytes instead of ${sizeBytes}`, {
     hint: prose`To delete it: ${deleteCommand(arrival)}`,

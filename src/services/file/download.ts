@@ -93,14 +93,18 @@ export class FileDownloadService extends Service {
     const {anyCertificate, checksum, content} = request
     const url = readDownloadUrl(request.url)
     if (url.isErr()) return err(url.error)
+
     const given = request.name === undefined ? undefined : storedName(content, request.name)
     if (given?.isErr() === true) return err(given.error)
+
     const supported = await (request.compression === undefined
       ? requireContent(this.releases, content)
       : this.requireUnpacking(content))
     if (supported.isErr()) return err(supported.error)
+
     const places = await this.places(content, request)
     if (places.isErr()) return err(places.error)
+
     const [{node}] = places.value
     const facts: Result<UrlFacts, Failure> = request.preview
       ? await this.downloads.facts(node, request.url, anyCertificate)
@@ -108,6 +112,7 @@ export class FileDownloadService extends Service {
     // The login may lack the privilege for this query, and some web servers reject its HEAD request but serve the file.
     const unanswered = facts.isErr() ? facts.error : undefined
     if (unanswered !== undefined && !['permission', 'unexpected'].includes(unanswered.kind)) return err(unanswered)
+
     const warnings =
       unanswered?.kind === 'unexpected' ? [`the name and size of the file are unknown: ${unanswered.message}`] : []
     const {filename, sizeBytes} = facts.unwrapOr<UrlFacts>({})
@@ -116,9 +121,11 @@ export class FileDownloadService extends Service {
       checkSourceTag(stored, checksum ?? request.url),
     )
     if (name.isErr()) return err(name.error)
+
     const compression = request.compression ?? found.compression
     const unpacking = compression === undefined ? ok(undefined) : await this.requireUnpacking(content)
     if (unpacking.isErr()) return err(unpacking.error)
+
     const options = {
       url: request.url,
       filename: name.value,
@@ -143,12 +150,15 @@ export class FileDownloadService extends Service {
   async planAppliance(word: string, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
     const resources = await this.cluster.resources(undefined, namedStorage(request))
     if (resources.isErr()) return err(resources.error)
+
     const places = rankFileStorages('vztmpl', resources.value, request)
     if (places.isErr()) return err(places.error)
+
     const [{node}] = places.value
     const host = resources.value.nodes.find((entry) => entry.node === node) ?? {}
     const found = (await this.templates.offered(node)).andThen((offered) => findAppliances(offered, word, host))
     if (found.isErr()) return err(found.error.kind === 'not-found' ? notOffered(word, found.error) : found.error)
+
     const name = found.value[0]?.file ?? word
     const start = (place: FilePlace) => this.templates.download(place.node, place.storage, name)
     return this.plan({content: 'vztmpl', places: places.value, name, from: name, task: {type: 'download', start}})
@@ -158,12 +168,15 @@ export class FileDownloadService extends Service {
   async planOci(reference: OciReference, request: DownloadRequest): Promise<Result<DownloadPlan, Failure>> {
     const supported = await requireOci(this.releases)
     if (supported.isErr()) return err(supported.error)
+
     const places = await this.places('vztmpl', request)
     if (places.isErr()) return err(places.error)
+
     const [{node}] = places.value
     const {repository} = reference
     const tag = (await this.templates.ociTags(node, repository)).andThen((tags) => requireTag(reference, tags))
     if (tag.isErr()) return err(tag.error)
+
     const image = `${repository}:${tag.value}`
     const name = ociFileName({repository, tag: tag.value})
     const start = (place: FilePlace) => this.templates.ociPull(place.node, place.storage, image, name)
@@ -178,11 +191,14 @@ export class FileDownloadService extends Service {
     const download = {...requested, place, task: {type: task.type, start: () => task.start(place)}}
     const existing = await this.arrivals.findExisting(download)
     if (existing.isErr()) return err(existing.error)
+
     const present = existing.value
     if (present !== undefined && !isSame(download, present)) return err(alreadyExists(download, present))
+
     const space =
       present === undefined ? await this.arrivals.checkFreeSpace(content, place, sizeBytes ?? 0) : ok(undefined)
     if (space.isErr()) return err(space.error)
+
     const changes = present === undefined
     return ok(
       makePlan<DownloadPreview, DownloadedFile>({
@@ -232,6 +248,7 @@ export class FileDownloadService extends Service {
 function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload, existing: Volume): boolean {
   if (task.type === 'download' && !/^https?:/i.test(from)) return true
   if (keepExisting === true) return sizeBytes === undefined || existing.sizeBytes === sizeBytes
+
   const mayBeRaw = /\.(?:img|raw)$/i.test(existing.volume)
   return !mayBeRaw && checksum === undefined && sizeBytes !== undefined && existing.sizeBytes === sizeBytes
 }

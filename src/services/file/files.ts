@@ -88,12 +88,14 @@ export class VolumeFileService extends Service {
 
     const listed = await this.list(content, {...request, storage: request.storage ?? named?.storage})
     if (listed.isErr()) return err(listed.error)
+
     const {files, unread, unseen} = listed.value
     const [only, another] = findFilesByName(files, desired)
     if (only !== undefined && another === undefined) return ok(only)
     if (only === undefined) {
       return err(unread[0] ?? {...notFound(content, desired, files), isDefinite: unseen.length === 0})
     }
+
     const found = findFilesByName(files, desired)
     return fail(
       'ambiguous-name',
@@ -108,9 +110,11 @@ export class VolumeFileService extends Service {
   async show(content: FileContent, desired: string, request: PlacementRequest): Promise<Result<ShownFile, Failure>> {
     const found = await this.find(content, desired, request)
     if (found.isErr()) return err(found.error)
+
     const file = found.value
     const facts = await this.files.facts(file.nodes[0] ?? '', file.storage, file.volume)
     if (facts.isErr()) return err(facts.error)
+
     const {path, sizeBytes} = facts.value
     const shown = {
       ...file,
@@ -124,8 +128,10 @@ export class VolumeFileService extends Service {
   /** Finds the VMs that have the file in a drive. Containers do not need their template after creation. */
   async use(content: FileContent, file: VolumeFile): Promise<Result<VolumeUse, Failure>> {
     if (content === 'vztmpl') return ok({users: [], unknown: []})
+
     const resources = await this.cluster.resources('vm')
     if (resources.isErr()) return err(resources.error)
+
     const near = resources.value.guests.filter(({node, type}) => type === 'qemu' && file.nodes.includes(node))
     return ok(await this.volumeUse.find(near, () => [file.volume]))
   }
@@ -142,6 +148,7 @@ export class VolumeFileService extends Service {
     return found.andThen((file) => {
       const obstacle = use?.isOk() === true ? obstacleOf(file, use.value) : undefined
       if (obstacle !== undefined) return err(obstacle)
+
       const {name, nodes, storage, volume} = file
       return ok(
         makePlan({
@@ -170,6 +177,7 @@ export class VolumeFileService extends Service {
 
     const upid = sent.value
     if (options.detach === true && upid !== undefined) return ok({...deleted, upid})
+
     const what = `deletion of ${fileLabel(file)}`
     const task = upid === undefined ? ok(undefined) : await this.tasks.waitOk(upid, what, options)
     if (task.isErr()) return err(task.error)
@@ -191,6 +199,7 @@ export class VolumeFileService extends Service {
   ): Promise<Result<FileList, Failure>> {
     const unknown = checkNodeAndStorage(resources, request)
     if (unknown !== undefined) return err(unknown)
+
     // A share is listed through a node that is not stalled, if there is one.
     const suitable = storagesForContent(content, resources, request).sort(
       (a, b) => Number(isSpared(resources, a)) - Number(isSpared(resources, b)),
@@ -213,9 +222,11 @@ export class VolumeFileService extends Service {
     )
     const unread = done.flatMap((result) => (result.ok ? [] : [result.error]))
     if (unread[0] !== undefined && unread.length === done.length) return err(unread[0])
+
     const files = done.flatMap((result, index) => {
       const place = requested[index]
       if (!result.ok || place === undefined) return []
+
       const {shared, storage} = place
       return result.value.map((volume) => fileFrom(volume, {shared, storage, nodes: nodesOf(place, resources)}))
     })
@@ -254,6 +265,7 @@ function obstacleOf(file: VolumeFile, {unknown, users}: VolumeUse): Failure | un
 
   const [first] = unknown
   if (first === undefined) return undefined
+
   const all = unknown.map(({guest}) => guestLabel(guest))
   return failure('refused', `cannot check whether ${label} is used by ${all.join(', ')}: ${first.failure.message}`, {
     hint: 'Try again later, or delete it anyway with --force',

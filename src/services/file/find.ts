@@ -35,6 +35,7 @@ export class VolumeFinder extends Service {
         (node === undefined || nodeStorage.node === node || nodeStorage.shared),
     )
     if (suitable.length === 0) return err(noStorage(storage, volume, resources, node))
+
     const requested = suitable.filter(
       (nodeStorage, index) => !nodeStorage.shared || suitable.findIndex(({shared}) => shared) === index,
     )
@@ -50,8 +51,10 @@ export class VolumeFinder extends Service {
       const queried = requested[index] as NodeStorage
       if (!result.ok && result.error.kind !== 'permission') return err(result.error)
       if (result.ok) seen.push(...result.value)
+
       const isKnown = result.ok && !isUnlisted(queried.content, volume)
       if (isKnown && !result.value.some((each) => each.volume === containingArchive(volume))) continue
+
       for (const each of queried.shared ? suitable : [queried]) nodes.add(each.node)
     }
 

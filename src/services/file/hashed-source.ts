@@ -40,6 +40,7 @@ export function hashedSource(
           for await (const piece of pieces()) {
             read += piece.length
             if (read > sizeBytes) break
+
             hash.update(piece)
             yield piece
           }
@@ -48,6 +49,7 @@ export function hashedSource(
         }
 
         if (read !== sizeBytes) end(otherSize(name, read, sizeBytes))
+
         digest = {algorithm, value: hash.digest('hex')}
         if (expected !== undefined && digest.value !== expected.value) end(otherDigest(name, digest, expected))
       },

@@ -37,6 +37,7 @@ export function rankFileStorages(
 ): Result<FilePlaces, Failure> {
   const unknown = checkNodeAndStorage(resources, request)
   if (unknown !== undefined) return err(unknown)
+
   const distance = ({node}: NodeStorage): number => (near.includes(node) ? near.indexOf(node) : near.length)
   const freeBytes = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
   // One entry for each storage; for a shared storage, that of the nearest node.
@@ -105,6 +106,7 @@ export function unlistableStorages(
 /** The nodes of a storage, available ones first. */
 export function nodesOf(place: NodeStorage, resources: ClusterResources): string[] {
   if (!place.shared) return [place.node]
+
   const online = onlineNodes(resources)
   const same = resources.storages.filter((nodeStorage) => isSame(nodeStorage, place))
   const rank = (nodeStorage: NodeStorage): number => (nodeStorage.available && online.has(nodeStorage.node) ? 0 : 1)
@@ -119,6 +121,7 @@ export function checkNodeAndStorage(
   if (node !== undefined && !resources.nodes.some((nodeEntry) => nodeEntry.node === node)) {
     return nodeNotFound(node, resources.nodes)
   }
+
   if (node !== undefined && !onlineNodes(resources).has(node)) {
     return failure('node-offline', `node ${node} is offline`, {
       hint: prose`To see which nodes are online: ${homelab`proxmox node list`}`,
@@ -127,6 +130,7 @@ export function checkNodeAndStorage(
   }
 
   if (storage === undefined) return undefined
+
   const nodes = resources.storages
     .flatMap((nodeStorage) => (nodeStorage.storage === storage ? [nodeStorage.node] : []))
     .sort(naturalOrder)
@@ -158,6 +162,7 @@ function noPlace(
   if (first === undefined) {
     return failure('refused', `no active storage for ${plural}${where}`, {hint, details: {reason: 'storage-content'}})
   }
+
   if (holdsFiles(first, content)) {
     return failure('refused', `storage "${storage}" is not active${where === '' ? ' on any node' : where}`, {
       hint: prose`Check the mount and its server. To list storages: ${homelab`proxmox storage list`}`,

@@ -17,6 +17,7 @@ export function transferProgress(
   return (bytes) => {
     const now = clock.now()
     if (onStep === undefined || (now - reported < REPORT_MS && bytes < sizeBytes)) return
+
     reported = now
     const rate = now > started ? `, ${formatSize(Math.round((bytes / (now - started)) * 1000))}/s` : ''
     onStep({

@@ -40,6 +40,7 @@ export class ImageResolver extends Service {
   async resolve(image: UnresolvedImage, resources: ClusterResources): Promise<Result<ImageOnNode, Failure>> {
     const listed = await this.pve.service(VolumeFileService).listIn(image.content, resources, {})
     if (listed.isErr()) return err(listed.error)
+
     const {files, unread} = listed.value
     if (image.kind === 'name') return findByName(image, files).mapErr((failed) => unread[0] ?? failed)
 
@@ -66,6 +67,7 @@ export class ImageResolver extends Service {
       const source = image.checksum ?? (image.kind === 'url' ? image.location : yield* await images.digest(image))
       const stem = withSource(image.stem, source)
       if (image.content === 'iso' || image.extension !== 'img') return ok(`${stem}.${image.extension}`)
+
       // Proxmox VE takes the format from the extension, and publishers use .img for both formats.
       const earlier = files.find(({name}) => name === `${stem}.raw` || name === `${stem}.qcow2`)
       return ok(earlier?.name ?? `${stem}.${yield* await images.format(image)}`)

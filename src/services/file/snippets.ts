@@ -58,6 +58,7 @@ export function planSnippetUpload(
         hint: 'Use --name with letters, digits, ".", "-" and "_"',
       })
     }
+
     const {storages} = yield* pve.repository(Inventory).resources('storage')
     // The storages of a node are still listed as available for minutes after it went offline.
     const {members} = yield* pve.repository(Inventory).status()
@@ -91,6 +92,7 @@ export function planSnippetUpload(
           hint: 'Use --name, or replace it with --force',
         })
       }
+
       if (existing !== checksum || (executable && !/^executable$/m.test(found))) nodes.push(node)
     }
 
@@ -100,6 +102,7 @@ export function planSnippetUpload(
         for (const node of nodes) {
           yield* await ssh(node, nodeCommand('writeSnippet', volume, mode, checksum), Buffer.from(text))
         }
+
         return ok(preview)
       })
     return ok(makePlan({preview, changes: preview.changed, apply}))
@@ -118,12 +121,14 @@ function chooseTargets(
   if (named.length === 0) {
     return fail('not-found', 'no such storage or node', {hint: prose`See: ${homelab`proxmox storage list`}`})
   }
+
   const nodes = [...new Set(named.map(({node}) => node))]
   if (nodes.every((node) => offline.has(node))) {
     return fail('node-offline', `cannot upload to an offline node: ${nodes.join(', ')}`, {
       hint: prose`See: ${homelab`proxmox cluster status`}`,
     })
   }
+
   const isReachable = ({available, node}: NodeStorage) => available && !offline.has(node)
   const usable = named.filter(
     (entry) => isReachable(entry) && holdsFiles(entry, 'snippets') && PLAIN_NAME.test(entry.storage),
@@ -132,6 +137,7 @@ function chooseTargets(
   if (chosen === undefined) {
     return fail('refused', 'no available storage accepts snippets', {hint: enableContentHint(named, 'snippets')})
   }
+
   const {storage} = chosen
   const copies = chosen.shared ? [chosen] : named.filter((entry) => entry.storage === storage)
   return ok({

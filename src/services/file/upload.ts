@@ -87,12 +87,16 @@ export class FileUploadService extends Service {
     const name = storedName(content, request.name)
     if (name.isErr()) return err(name.error)
     if (sizeBytes === 0) return err(isEmpty(name.value))
+
     const supported = await requireContent(this.releases, content)
     if (supported.isErr()) return err(supported.error)
+
     const resources = await this.cluster.resources(undefined, namedStorage(request))
     if (resources.isErr()) return err(resources.error)
+
     const entrances = await this.files.uploadEndpoints()
     if (entrances.isErr()) return err(entrances.error)
+
     const {answering, reachable} = entrances.value
     // Prefer nodes that are directly reachable. Any other node receives the file through a second node.
     const places = rankFileStorages(content, resources.value, request, [
@@ -100,12 +104,14 @@ export class FileUploadService extends Service {
       ...reachable,
     ])
     if (places.isErr()) return err(places.error)
+
     const place = await this.arrivals.choosePlace(content, name.value, places.value)
     const {node, storage} = place
     const receiver = reachable.includes(node) ? node : answering
     const upload = {content, place, name: name.value, sizeBytes, checksum, receiver, source, verify}
     const existing = await this.arrivals.findExisting(upload)
     if (existing.isErr()) return err(existing.error)
+
     const before = existing.value
     if (request.keepExisting === true && before?.sizeBytes === sizeBytes) {
       const preview: UploadPreview = {volume: before.volume, storage, node, sizeBytes, replaces: false, changes: false}
@@ -149,6 +155,7 @@ export class FileUploadService extends Service {
     const {node, storage} = place
     const expected = upload.checksum === undefined && verify ? await digestFor(upload) : ok(upload.checksum)
     if (expected.isErr()) return err(expected.error)
+
     const checksum = expected.value
     const hashed = hashedSource(source, checksum, name)
     const sinceMs = this.clock.now()
@@ -161,6 +168,7 @@ export class FileUploadService extends Service {
     const later = {...options, deadline: awakeTime(this.clock) + leftMs}
     const found = sent.isErr() ? await this.recovered(upload, hashed.failure() ?? sent.error, sinceMs, later) : sent
     if (found.isErr()) return err(found.error)
+
     const arrived =
       typeof found.value === 'string' ? await this.arrivals.finish(upload, found.value, later) : ok(found.value)
     const digest = hashed.digest()
@@ -183,7 +191,9 @@ export class FileUploadService extends Service {
     if (failed.kind === 'interrupted' && failed.details?.sent === false) {
       return err({...failed, message: `${failed.message}. Nothing was stored`})
     }
+
     if (failed.kind !== 'outcome-unknown') return err(failed)
+
     const {before, name, place, receiver = place.node, sizeBytes} = upload
     const isOurs = async (log: readonly string[], task: TaskSummary): Promise<boolean> =>
       (await this.targetLines(log, task, options)).some((line) => line.endsWith(`/${name}`))
@@ -193,10 +203,12 @@ export class FileUploadService extends Service {
     )
     const upid = found.find((taskId) => taskId !== undefined)
     if (upid !== undefined) return ok(upid)
+
     const existing = (await this.arrivals.findExisting(upload)).unwrapOr(undefined)
     if (existing?.sizeBytes === sizeBytes && existing.createdAt !== before?.createdAt) {
       return ok({...fileFrom(existing, place), changed: true})
     }
+
     return err({
       ...failed,
       message: `${failed.message}. Neither its task nor the file was found, so most likely nothing was stored`,
@@ -226,6 +238,7 @@ export class FileUploadService extends Service {
     if (paths.isErr() || (typeof privileges === 'object' && privileges !== null && PRIVILEGE in privileges)) {
       return undefined
     }
+
     return failure('permission', `you are not allowed to upload files to storage ${place.storage}`, {
       hint: `This needs the privilege ${PRIVILEGE} on ${path}. A token with privilege separation needs it in addition to its user`,
       details: {reason: 'privilege-missing', path, privileges: [PRIVILEGE]},
@@ -236,8 +249,10 @@ export class FileUploadService extends Service {
   private async checkFreeSpace({before, content, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
     const storage = await this.arrivals.checkFreeSpace(content, place, sizeBytes - (before?.sizeBytes ?? 0))
     if (storage.isErr()) return storage.error
+
     const root = receiver === undefined ? undefined : (await this.nodes.rootSpace(receiver)).unwrapOr(undefined)
     if (root?.freeBytes === undefined || receiver === undefined) return undefined
+
     // A directory on the node's own file system reports the same total.
     const isSame = receiver === place.node && storage.value?.totalBytes === root.totalBytes
     const neededBytes = isSame ? 2 * sizeBytes : sizeBytes

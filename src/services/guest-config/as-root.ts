@@ -75,9 +75,11 @@ export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): Resul
     for (const [key, value] of Object.entries(change.set)) {
       if (/\p{Cc}/u.test(value)) return fail('usage', `${key} contains a control character`, {details: {field: key}})
     }
+
     yield* checkPrivileges(pve, change)
     const obstacle = await shellObstacle(node, ssh)
     if (obstacle !== undefined) return err(rootRefusal(change, obstacle.reason, obstacle.hint))
+
     for (const [key, value] of Object.entries(change.set)) {
       const path = /^mp\d+$/.test(key) ? nodePathIn(value) : undefined
       if (path !== undefined && (await ssh(node, nodeCommand('testPath', path))).isErr()) {
@@ -99,8 +101,10 @@ function checkHookScript(ssh: NodeShell, node: string, volume: string): ResultAs
     if (!/^[A-Za-z][\w.-]*:snippets\/[^/]+$/.test(volume)) {
       return fail('usage', `hookscript must be STORAGE:snippets/NAME, not "${volume}"`, help)
     }
+
     const found = yield* await ssh(node, nodeCommand('inspectSnippet', volume))
     if (/^executable$/m.test(found)) return ok()
+
     const problem = /^[\da-f]{64}/m.test(found) ? 'is not executable' : 'does not exist'
     return fail('refused', `the hook script ${volume} ${problem} on ${node}`, help)
   })
@@ -119,6 +123,7 @@ export function setAsRoot(pve: Pve, ssh: NodeShell, change: RootChange, digest?:
     const done = await ssh(node, commandFor(change, digest))
     report?.(done.isOk() ? 'done' : 'unknown')
     if (done.isOk()) return ok()
+
     const {message} = done.error
     return /checksum miss?match|detected modified configuration/.test(message)
       ? fail('digest-changed', message)
@@ -133,6 +138,7 @@ function checkPrivileges(pve: Pve, change: RootChange): ResultAsync<void, Failur
   return safeTry(async function* () {
     const permissions = {}
     for (const path of paths) Object.assign(permissions, yield* pve.repository(AccessRepository).permissions(path))
+
     for (const key of rootKeys(change)) {
       const privilege = privilegeFor(guest.type, key)
       if (paths.some((path) => hasPrivilege(permissions, path, privilege))) continue

@@ -157,8 +157,10 @@ export class ConfigService extends Service {
     const set: Record<string, string> = {}
     for (const [key, text] of Object.entries(request.set)) {
       if (isSecretKey(key)) return errAsync(secretAsArgument(type, key))
+
       const value = key === nameKey(type) ? checkGuestName(text) : wireValue(type, key, text)
       if (value.isErr()) return errAsync(value.error)
+
       set[key] = value.value
     }
 
@@ -175,11 +177,14 @@ export class ConfigService extends Service {
     if (named.length === 0) {
       return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --unset KEY or --revert KEY'})
     }
+
     const keys = [...Object.keys(set), ...removals]
     const supported = checkNoRawLxcKey(type, keys)
     if (supported.isErr()) return errAsync(supported.error)
+
     const parameter = keys.find(isRequestParameter)
     if (parameter !== undefined) return errAsync(unknownKey(type, parameter))
+
     const strange = keys.find((key) => configKind(type, key) === undefined)
     const checked = {...request, set}
     if (strange === undefined) return okAsync(checked)
@@ -248,6 +253,7 @@ export class ConfigService extends Service {
     const change = {guest, set: rootOptionsIn(guest.type, options, values), remove}
     return safeTry(async function* () {
       if (ssh === undefined || rootKeys(change).length === 0 || (await isRootLogin(pve))) return ok(delta)
+
       yield* checkAsRoot(pve, ssh, change)
       const others = deletions.filter((key) => !remove.includes(key))
       const update = {...withoutRootOptions(options, change.set), ...(others.length > 0 && {delete: others.join(',')})}
@@ -286,6 +292,7 @@ export class ConfigService extends Service {
       key in delta.update && (values[key] === undefined || configKind(guest.type, key) !== undefined)
     const options = Object.fromEntries(Object.entries(set).filter(([key]) => isChecked(key)))
     if (Object.keys(options).length === 0 || (await this.releases.isDescribed().unwrapOr(true))) return delta
+
     const checked = await this.pve.service(OptionCheck).check({type: guest.type, existing: true, options})
     const warnings = [...(delta.warnings ?? []), ...checked.unwrapOr([])]
     return warnings.length === 0 ? delta : {...delta, warnings}
@@ -310,6 +317,7 @@ export class ConfigService extends Service {
     const {type, vmid} = delta.reading.guest
     const after = delta.changes.find(({key}) => key === nameKey(type))?.after
     if (after === undefined) return okAsync(delta)
+
     const name = String(after)
     return this.cluster.current({}).andThen(({guests}) => {
       const others = guests.filter((guest) => guest.vmid !== vmid)
@@ -322,6 +330,7 @@ export class ConfigService extends Service {
   async #execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
     if (changes.length === 0) return ok({...guestChange(reading.guest, reading.guest.status, false), changes: []})
+
     const sent = await retryIfLost(() => this.send(plan))
     if (sent.isErr()) {
       const {kind} = sent.error
@@ -333,9 +342,11 @@ export class ConfigService extends Service {
     const {guest, upid} = sent.unwrapOr({guest: reading.guest, upid: undefined})
     const claimed = plan.isUnique === true ? await this.claimName(plan, guest, waitOptions.signal) : ok(undefined)
     if (claimed.isErr()) return err(claimed.error)
+
     const {warnings} = plan
     const done = {...guestChange(guest, guest.status, true), changes, ...(warnings !== undefined && {warnings})}
     if (upid === undefined) return this.report(guest, done, changes)
+
     const values = Object.fromEntries(changes.map(({after, key}) => [key, after]))
     const guard = new PoolGuard(this.pve, importWrites(guest, values), waitOptions)
     if (waitOptions.detach === true) {
@@ -356,11 +367,13 @@ export class ConfigService extends Service {
     const name = String(after)
     const owner = await this.namesakes.owner({name, vmid}, signal)
     if (owner === undefined) return ok(undefined)
+
     let now = name
     // The former name may be taken by now, too.
     for (const other of [String(before ?? ''), fallbackName(name, vmid)].filter((fallback) => fallback !== '')) {
       const changed = await this.configs.change(guest, `rename ${guestLabel(guest)}`, {[key]: other}, {inTask: false})
       if (changed.isErr()) break
+
       now = other
       if ((await this.namesakes.owner({name: now, vmid}, signal)) === undefined) break
     }
@@ -390,12 +403,14 @@ export class ConfigService extends Service {
   ): Promise<Result<ConfigChange, Failure>> {
     const pending = await this.pending(guest)
     if (pending.isErr()) return ok(done)
+
     const now = new Map(pending.value.map((value) => [value.key, value]))
     const waiting = changes.map(({key}) => key).filter((key) => hasPendingChange(now.get(key)))
     const next = (key: string): ConfigValue | undefined => {
       const value = now.get(key)
       return value === undefined || value.deleted ? undefined : (value.pending ?? value.value)
     }
+
     const cloudInit = await this.aboutCloudInit(guest, changes, next, [...now.keys()])
     // The server may normalize a value so that nothing changes, e.g. tags that only differ in case.
     // Variables are masked, so they cannot be compared again.
@@ -419,10 +434,12 @@ export class ConfigService extends Service {
     keys: readonly string[],
   ): Promise<Pick<ConfigChange, 'cloudInitSlot' | 'noCloudInitDrive' | 'pendingCloudInit'>> {
     if (guest.type !== 'qemu' || !changes.some(({key}) => isCloudInitKey(key))) return {}
+
     const config = Object.fromEntries(keys.map((key) => [key, next(key)]))
     if (cloudInitDrive(config) === undefined) {
       return {noCloudInitDrive: true, ...defined({cloudInitSlot: cloudInitSlot(config).unwrapOr(undefined)})}
     }
+
     if (
       String(next('hotplug') ?? '')
         .split(/[,;\s]+/)
@@ -430,11 +447,13 @@ export class ConfigService extends Service {
     ) {
       return {}
     }
+
     return (await this.guests.status(guest)).unwrapOr('stopped') === 'stopped' ? {} : {pendingCloudInit: true}
   }
 
   private async isApplied({reading, changes, update}: ConfigDelta): Promise<boolean> {
     if (changes.some(({after}) => after === MASK)) return false
+
     const sent = ({key, after}: ConfigDifference) => (key === 'env' ? update[key]?.toString() : after)
     const now = await this.read(reading.guest)
     return now
@@ -469,15 +488,19 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
   for (const [key, text] of Object.entries(withCurrentMacs(guest.type, values, request.set))) {
     const after = readConfigValue(guest.type, key, text)
     if (sameConfigValue(key, values[key], after)) continue
+
     set[key] = text
     changes.push(difference(key, values[key], after))
   }
 
   for (const key of Object.keys(request.secrets ?? {})) changes.push(difference(key, values[key], MASK))
+
   const deletions = (request.delete ?? []).filter((key) => values[key] !== undefined)
   for (const key of deletions) changes.push(difference(key, values[key], undefined))
+
   const reverted = pending.filter((value) => (request.revert ?? []).includes(value.key) && hasPendingChange(value))
   for (const {key, value} of reverted) changes.push(difference(key, values[key], value))
+
   const warnings = typoWarnings(reading, request)
   return {
     reading,
@@ -519,6 +542,7 @@ export function nameKey(type: GuestType): 'hostname' | 'name' {
 export function pendingValues(type: GuestType, fields: readonly PendingField[]): PendingValue[] {
   return fields.flatMap(({key, value, pending, deleted}) => {
     if (key === 'digest') return []
+
     const now = readConfigValue(type, key, value)
     const next = readConfigValue(type, key, pending)
     return [{key, ...(now !== undefined && {value: now}), ...(next !== undefined && {pending: next}), deleted}]
@@ -535,6 +559,7 @@ function formatDifference({key, before, after}: ConfigDifference): string {
     const [line = '', ...rest] = plainValue(value).split('\n')
     return rest.length > 0 || line.length > 60 ? `${line.slice(0, 60)}…` : line
   }
+
   if (key === 'env') return 'its variables changed'
   if (before === undefined) return `${key}: ${after === undefined ? '' : short(after)} is new`
   return after === undefined ? `${key} was removed` : `${key}: ${short(before)} -> ${short(after)}`

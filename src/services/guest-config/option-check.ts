@@ -26,16 +26,20 @@ export class OptionCheck extends Service {
     fieldName: (option: string) => string = (option) => option,
   ): Promise<Result<string[], Failure>> {
     if (Object.keys(planned.options).length === 0) return ok([])
+
     const release = await this.releases.version()
     if (release.isErr()) return err(release.error)
+
     const refused = await refusedOptions({...planned, release: release.value})
     if (!isDescribed(release.value)) return ok(refused.map((option) => warningFor(planned.type, option)))
+
     const problems = refused.map(({option, ...rest}) => ({field: fieldName(option), option, ...rest}))
     const [first] = problems
     if (first === undefined) return ok([])
     if (configKind(planned.type, first.option) === undefined && !isRequestParameter(first.option)) {
       return err(unknownKey(planned.type, first.option))
     }
+
     const short = (text: string): string => (text.length > 60 ? `${text.slice(0, 60)}…` : text)
     const message = problems.map(
       ({field, reason, value}) => `invalid value for ${field}: "${short(value)}" (${reason})`,

@@ -49,6 +49,7 @@ export class TagService extends Service {
     let done = await first.apply(options)
     for (let attempt = 2; attempt <= ATTEMPTS; attempt++) {
       if (!(done.isErr() && done.error.kind === 'digest-changed') || options.signal?.aborted === true) break
+
       await this.clock.sleep(50 * attempt * this.clock.random(), options.signal)
       done = await this.planOnce(guest, edit).andThen((plan) => plan.apply(options))
     }
@@ -63,6 +64,7 @@ export function tagUses(guests: readonly Guest[]): TagUse[] {
   for (const {tags, name, vmid} of guests) {
     for (const tag of tags) users.set(tag, [...(users.get(tag) ?? []), name ?? String(vmid)])
   }
+
   return [...users]
     .map(([tag, names]) => ({tag, count: names.length, guests: names}))
     .sort((a, b) => b.count - a.count || naturalOrder(a.tag, b.tag))

@@ -128,6 +128,7 @@ function fromConfiguration(
 ): Result<GuestAddresses, Failure> {
   const isToleratedDenial = request.isAgentOptional === true && why.kind === 'permission'
   if (!isUnreported(why) && !isToleratedDenial) return err(why)
+
   const addresses = chooseAddresses(configuredInterfaces(nics), nics, 'config', request)
   return addresses.length === 0 ? err(why) : ok({addresses, source: 'config', insteadOf: why})
 }
@@ -182,6 +183,7 @@ export async function addressesOfMany(
     guests: guests.map((guest) => {
       const result = found.get(guest.vmid)
       if (result?.ok !== true || result.value.addresses.length === 0) return guest
+
       const main = reachableAddress(result.value.addresses)
       return {
         ...guest,

@@ -42,6 +42,7 @@ export class AgeService extends Service {
       const unknown: Guest[] = []
       for (const result of read) {
         if (!result.ok) continue
+
         const {config, guest} = result.value
         const tags = String(config?.['tags'] ?? '')
           .split(/[;, ]+/)
@@ -50,6 +51,7 @@ export class AgeService extends Service {
         if (config !== undefined && !matches({...guest, tags, ...(name !== undefined && {name: String(name)})})) {
           continue
         }
+
         const created = createdAt(config?.['description'], guest.vmid)
         if (created === undefined) unknown.push(guest)
         else if (now - created > ageMs) old.push(guest)

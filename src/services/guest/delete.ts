@@ -92,8 +92,10 @@ export class DeleteService extends Service {
         const facts: DeletionFacts = {isBackupRunning, guest, config, status, linkedClones, ...jobs}
         const refusal = refusalOf(facts, options)
         if (refusal !== undefined) return err(refusal)
+
         const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : ok([])
         if (unreferenced.isErr()) return err(unreferenced.error)
+
         const seeds = await this.seeds.find(guest, config)
         const volumes = [...disks, ...unreferenced.value, ...seeds.map((volume) => ({volume}))]
         const exclusive = await this.requireExclusive(guest, status, volumes)
@@ -118,6 +120,7 @@ export class DeleteService extends Service {
           }),
         )
       }
+
       return new ResultAsync(found())
     })
   }
@@ -162,6 +165,7 @@ export class DeleteService extends Service {
     const sent = await this.send(guest, options, waitOptions)
     if (sent.isErr()) return err(sent.error)
     if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: sent.value})
+
     const upid = sent.value
     const what = `deletion of ${guestLabel(guest)}`
     const report = await this.tasks.waitOk(upid, what, waitOptions)
@@ -173,12 +177,14 @@ export class DeleteService extends Service {
     if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name) {
       return fail('task-failed', `${what}: the task succeeded, but the guest still exists`, {upid})
     }
+
     return ok({...guestChange(guest, 'deleted', true), task: report.value})
   }
 
   /** Any backup task on the node counts, because the task of a job for several guests has no VMID. */
   private async isBackupRunning({node}: Guest, lock: unknown): Promise<boolean> {
     if (lock !== 'backup') return false
+
     const tasks = await this.taskList.list(node, {type: 'vzdump', limit: 200}).unwrapOr([])
     return tasks.some(({state}) => state === 'running')
   }
@@ -191,6 +197,7 @@ export class DeleteService extends Service {
         const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
         if (config.isErr()) return err(config.error)
         if (config.value['lock'] !== 'backup') return ok(undefined)
+
         waitOptions.onStep?.({text: `waiting for ${what}`})
         return undefined
       },
@@ -237,6 +244,7 @@ export class DeleteService extends Service {
     }
 
     if (vmids.size === 0) return []
+
     const known = (await cluster.resources('vm')).map(({guests}) => guests).unwrapOr([])
     return [...vmids].map(
       (vmid) =>
@@ -265,10 +273,13 @@ export class DeleteService extends Service {
     const found: DeletedVolume[] = []
     for (const {active, content, enabled, storage} of states) {
       if (!active || !enabled || !hasGuestVolumes(content)) continue
+
       const volumes = await storages.volumes(guest.node, storage, {vmid: guest.vmid})
       if (volumes.isErr() && wasSkipped(volumes.error)) return err(volumes.error)
+
       for (const {sizeBytes, volume} of volumes.unwrapOr([])) {
         if (ownerOf(volume) !== guest.vmid || known.has(volume)) continue
+
         found.push({volume, ...(sizeBytes !== undefined && {sizeBytes})})
       }
     }

@@ -43,14 +43,17 @@ export class DeletionQueue extends Service {
   private waitFor(earlier: ReadonlyMap<string, Deletion>, options: WaitOptions): ResultAsync<void, Failure> {
     return this.steps(async function* () {
       if (earlier.size === 0) return ok()
+
       const {storages} = await this.cluster.resources('storage').unwrapOr({storages: []})
       // A storage that the login cannot see may be shared.
       const local = new Set(storages.filter(({shared}) => !shared).map(({storage}) => storage))
       for (const [storage, deletion] of earlier) {
         if (local.has(storage)) continue
+
         const what = `another deletion on storage ${storage}`
         const upid = await deletion
         if (upid !== undefined) yield* this.pve.service(TaskService).wait(upid, what, options)
+
         const late = checkDeadline(options, this.clock, what)
         if (late !== undefined) return err(late)
       }

@@ -18,6 +18,7 @@ export class FirstBootWaitService extends Service {
   /** True if the guest agent shows that cloud-init has not finished. False if that cannot be seen. */
   async isRunning(guest: GuestRef, options: WaitOptions): Promise<boolean> {
     if (guest.type !== 'qemu') return false
+
     const current = await this.guests.current(guest)
     if (current.isErr() || current.value.status !== 'running') return false
     if ((current.value.uptimeSeconds ?? 0) > MAX_UPTIME_SECONDS) return false
@@ -34,6 +35,7 @@ export class FirstBootWaitService extends Service {
       const isRunning = await this.check(vm, options)
       if (isRunning.isOk()) return isRunning.value ? undefined : ok()
       if (FATAL.has(isRunning.error.kind)) return err(isRunning.error)
+
       // The upgrade may restart the agent, so its silence does not end the wait.
       const status = await this.guests.status(vm)
       if (status.isErr() && status.error.kind === 'not-found') return err(status.error)
@@ -59,6 +61,7 @@ export class FirstBootWaitService extends Service {
     const script = await this.pve.service(GuestProbe).run(vm, ['/bin/sh', '-c', CLOUD_INIT_RESULT], probeOptions)
     // A negative code means that a signal has ended the script, as when the agent restarts.
     if (script.isOk()) return ok(script.value.exitCode === RESULT_EXIT.running || script.value.exitCode < 0)
+
     const {details, kind} = script.error
     if (kind !== 'permission' && details?.reason !== 'agent-command-disabled') return err(script.error)
 

@@ -97,6 +97,7 @@ export class HostKeyService extends Service {
     for (const file of HOST_KEY_FILES) {
       const read = await within(this.pve.repository(AgentRepository).readFile(vm, file), timeoutMs)
       if (read.isErr() && (isAgentSilent(read.error) || ['permission', 'timeout'].includes(read.error.kind))) break
+
       const key = read.map(({bytes}) => parseHostKey(new TextDecoder().decode(bytes))).unwrapOr(undefined)
       if (key !== undefined) keys.push(key)
     }

@@ -117,6 +117,7 @@ export class HostService extends Service {
     const cause = failures[0] ?? (selected.length === 0 ? hidden : undefined)
     if (hosts.length === 0 && cause !== undefined) return err(cause)
     if (hidden !== undefined) warnings.push(hidden.message)
+
     warnings.push(...sharedAddresses(hosts))
     return ok({hosts, skipped, complete: failures.length === 0, warnings})
   }
@@ -127,6 +128,7 @@ export class HostService extends Service {
       (config) =>
         this.addressOf(guest, parseNics(guest.type, config), request).map((address): Lookup => {
           if (typeof address === 'string') return {remark: address}
+
           const user = request.user ?? loginUser(guest.type, config, request.images)
           const host = hostOf(guest, name, address, user)
           return user && host.user === undefined ? {host, remark: 'ignored its invalid cloud-init user'} : {host}
@@ -142,11 +144,13 @@ export class HostService extends Service {
   ): ResultAsync<GuestAddress | string, Failure> {
     const configured = reachableAddress(chooseAddresses(configuredInterfaces(nics), nics, 'config', filter))
     if (guest.status !== 'running') return okAsync(configured ?? `no static address, and its status is ${guest.status}`)
+
     const source = guest.type === 'qemu' ? 'agent' : 'interfaces'
     return this.limited(AddressRepository, timeoutMs, (interfaces) => this.addresses.ask(guest, interfaces))
       .map((found) => reachableAddress(chooseAddresses(found, nics, source, filter)) ?? 'it reports no usable address')
       .orElse((why) => {
         if (configured !== undefined) return ok(configured)
+
         const isGuestFault = isUnreported(why) || why.kind === 'timeout'
         return isGuestFault ? ok(`no static address, and it reports none: ${why.message}`) : err(why)
       })

@@ -56,6 +56,7 @@ export class PowerOutcome extends Service {
       if (isVmReboot && !hasStarted) {
         const started = await this.waitForStart(action, options)
         if (started.isErr()) return err(started.error)
+
         hasStarted = started.value
       }
 
@@ -84,6 +85,7 @@ export class PowerOutcome extends Service {
       (task) => Date.parse(task.startedAt) >= rebootedAt && earlierStarts?.has(task.upid) !== true,
     )
     if (start === undefined) return ok(false)
+
     const ended = await this.tasks.waitOk(start.upid, `start of ${guestLabel(guest)} after its shutdown`, options)
     if (ended.isOk() || isAlreadyRunning(ended.error)) return ok(true)
     // The VM was shut down, so the reboot must not be repeated.

@@ -72,10 +72,12 @@ export class PowerService extends Service {
     ).andThen(({now, located}) => {
       const {status} = now
       if (mustResume(verb, status)) return errAsync(resumeInstead(located, status))
+
       const goal = goalOf(verb, options)
       if (status === 'stopped' && status !== goal && needsRunning(verb, located)) {
         return this.planElsewhere(verb, located, options)
       }
+
       const changed = REPEATABLE.has(verb) || status !== goal
       const {force, timeoutSeconds, toDisk} = options
       const nativeOptions = {
@@ -229,8 +231,10 @@ export class PowerService extends Service {
     const upid = await startTask(this.pve, task, send, waitOptions)
     if (upid.isErr()) return err(upid.error)
     if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: upid.value})
+
     const report = await this.tasks.waitOk(upid.value, what, waitOptions)
     if (report.isErr()) return err(report.error)
+
     // A reset does not resume a paused VM.
     const goals = verb === 'reset' ? [goal, 'paused', 'prelaunch'] : [goal]
     const action = {guest, goals, what, upid: upid.value, haManaged: options.now.haManaged, earlierStarts}

@@ -21,13 +21,16 @@ export class SeedImages extends Service {
   /** The volume IDs of a VM's own seed images. Sends requests only for a VM whose creation was interrupted. */
   async find({node, type, vmid}: GuestOnNode, config: Readonly<Record<string, unknown>>): Promise<string[]> {
     if (type === 'lxc') return []
+
     const attached = attachedSeed(config)
     if (attached?.vmid === vmid) return [attached.volume]
     if (readOrigin(config['description'], vmid)?.unfinished?.firstBoot === undefined) return []
+
     // The image exists before it is attached, and after it was ejected.
     const found: string[] = []
     for (const {active, storage} of await this.storages.list(node, ['iso']).unwrapOr([])) {
       if (!active) continue
+
       const seed = `${storage}:iso/${seedFileName(vmid, config)}`
       const volumes = await this.storages.volumes(node, storage, {content: 'iso'}).unwrapOr([])
       if (volumes.some(({volume}) => volume === seed)) found.push(seed)

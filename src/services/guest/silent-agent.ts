@@ -22,6 +22,7 @@ export class SilentAgentNote {
     const now = awakeTime(this.clock)
     this.#silentSince = isSilent ? (this.#silentSince ?? now) : undefined
     if (this.#isShown || this.#silentSince === undefined || now - this.#silentSince < NOTE_AFTER_MS) return
+
     this.#isShown = true
     this.options.onNote?.(
       prose`the guest agent of ${guestLabel(this.guest)} has not answered for two minutes, and may not be installed. Install qemu-guest-agent in the guest, or use a template that has it: ${homelab`proxmox template build`}`,

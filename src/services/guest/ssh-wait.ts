@@ -47,6 +47,7 @@ const UNREACHABLE_MS = 8000
 
 function unreachableHint({type, vmid}: GuestRef, {jumpProbe}: SshWaitRequest): Prose {
   if (jumpProbe !== undefined) return "Check the guest's firewall, and that the node has a route to the guest's subnet"
+
   const command = homelab`proxmox ${type === 'lxc' ? 'lxc' : 'vm'} ssh ${vmid} --jump`
   return prose`If this machine has no route to the guest, as over a VPN, set ssh.jump in the context, or connect through the node: ${command}`
 }
@@ -81,6 +82,7 @@ export class SshWaitService extends Service {
     const poll = async (): Promise<Result<void, Failure> | undefined> => {
       const current = await this.guests.current(guest)
       if (current.isErr()) return err(current.error)
+
       const {status, uptimeSeconds = 0} = current.value
       const isBooting = uptimeSeconds < BOOT_SECONDS || (missing !== undefined && request.untilDeadline)
       if (status !== 'running' || !isBooting) return ok()
@@ -89,8 +91,10 @@ export class SshWaitService extends Service {
       const checked = await this.check(guest, uptimeSeconds, request, options)
       if (signal?.aborted === true) return undefined
       if (checked.isErr()) return err(checked.error)
+
       missing = checked.value
       if (missing === undefined) return ok()
+
       agentNote.record(missing.isAgentSilent)
 
       // Until its agent starts, a VM may not have configured its static address.
@@ -98,6 +102,7 @@ export class SshWaitService extends Service {
       unreachableSince = isUp && missing.port?.isUnreachable === true ? (unreachableSince ?? checkedAt) : undefined
       const isCutOff = unreachableSince !== undefined && awakeTime(clock) - unreachableSince >= UNREACHABLE_MS
       if (isCutOff && !isNoted) options.onNote?.(unreachableText(guest, request, missing.port?.seen))
+
       isNoted ||= isCutOff
       const state = unreachableSince === undefined ? 'booting' : 'running'
       options.onStep?.({text: `${guest.name ?? guest.vmid} is ${state}: wait for ${missing.text}`})
@@ -106,6 +111,7 @@ export class SshWaitService extends Service {
 
     const late = (why: 'interrupted' | 'timeout'): Result<void, Failure> => {
       if (why === 'interrupted') return fail(why, `interrupted while waiting for ${guestLabel(guest)}`)
+
       const hint = 'Use a longer --timeout, or connect immediately with --no-wait'
       const message = `timed out waiting for ${guestLabel(guest)}; still missing: ${missing?.text}`
       if (missing?.port?.isUnreachable === true) {
@@ -113,6 +119,7 @@ export class SshWaitService extends Service {
           hint: prose`${unreachableHint(guest, request)}. If it is still booting, use a longer --timeout`,
         })
       }
+
       return fail(why, message, {hint: guest.type === 'lxc' ? prose`${hint}. ${noSshServerHint(guest)}` : hint})
     }
 
@@ -156,6 +163,7 @@ export class SshWaitService extends Service {
     return this.steps<Missing | undefined>(async function* () {
       const found = await addresses.find(guest, request.filter)
       if (found.isErr() && isAgentSilent(found.error)) return ok({text: 'the guest agent', isAgentSilent: true})
+
       const {addresses: candidates, insteadOf, source} = yield* found
       const [first] = candidates
       if (first === undefined) return ok({text: 'an IP address', isAgentSilent: false})
@@ -173,6 +181,7 @@ export class SshWaitService extends Service {
       }
 
       if (source !== 'agent') return ok(undefined)
+
       // pam_nologin refuses logins until systemd removes this message, which happens after cloud-init has installed the
       // keys. The check is optional, because the login or the agent may not allow commands.
       const nologin = await agent.run(guest, ['cat', '/run/nologin'], options)

@@ -66,6 +66,7 @@ function ratesIn(points: readonly UsagePoint[]): (Rates & {readonly ratesAt: str
   const end = points.at(-1)
   if (measured === undefined || end === undefined) return undefined
   if (Date.parse(end.time) - Date.parse(measured.time) > FRESH_MS) return undefined
+
   const {diskReadBytesPerSecond, diskWriteBytesPerSecond, netInBytesPerSecond, netOutBytesPerSecond, time} = measured
   return {
     ...defined({netInBytesPerSecond, netOutBytesPerSecond, diskReadBytesPerSecond, diskWriteBytesPerSecond}),

@@ -38,6 +38,7 @@ export class UnlockService extends Service {
     return this.steps(async function* () {
       const {guest, lock} = yield* this.#readLock(listed)
       if (lock === undefined) return ok(alreadyUnlocked(guest))
+
       const running = yield* this.#possibleHolders(guest, lock)
       if (running.length === 0) {
         // The task may have removed its lock and ended since the lock was read.

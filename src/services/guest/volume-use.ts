@@ -44,6 +44,7 @@ export class VolumeUseService extends Service {
         const config = await snapshots.config(guest, name)
         // The snapshot was deleted meanwhile. Callers would take `not-found` to mean that the guest is gone.
         if (config.isErr() && config.error.kind === 'not-found') continue
+
         const texts = Object.fromEntries(Object.entries(yield* config).map(([key, value]) => [key, String(value)]))
         for (const reference of referencesIn(guest.type, {now: texts, next: texts})) {
           references.push({...reference, snapshot: name})
@@ -125,6 +126,7 @@ export class VolumeUseService extends Service {
         const attached = users.filter(({snapshot}) => snapshot === undefined)
         if (attached.length > 0) return err(inUse(action, attached))
         if (users[0] !== undefined) return err(inSnapshot(action, users[0]))
+
         const [unread] = unknown
         if (unread !== undefined) {
           const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`

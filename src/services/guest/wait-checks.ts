@@ -120,8 +120,10 @@ export class GuestChecks extends Service {
           case 'tcp': {
             const host = hostIn(await found())
             if (host.isErr()) return host.error
+
             const jump = (await this.pve.externalNetwork.jumpProbe?.()) ?? ok(undefined)
             if (jump.isErr()) return jump.error
+
             const probed = await this.probe.tcp(host.value, condition.port, this.limits(waitOptions), jump.value)
             // Repeating a failed login to the jump host could get this machine banned.
             return probed.isErr() && jump.value !== undefined ? probed.error : verdict(probed)
@@ -130,6 +132,7 @@ export class GuestChecks extends Service {
           case 'http': {
             const host = hostIn(await found())
             if (host.isErr()) return host.error
+
             const {path, port, scheme} = condition
             const at = host.value.includes(':') ? `[${host.value}]` : host.value
             const url = `${scheme}://${at}${port === undefined ? '' : `:${port}`}${path}`
@@ -157,6 +160,7 @@ export class GuestChecks extends Service {
 
 function hostIn(found: Result<readonly GuestAddress[], Failure>): Result<string, Failure | Verdict> {
   if (found.isErr()) return err(unseen(found.error))
+
   const [first] = found.value
   return first === undefined ? err(pending('it has no address')) : ok(first.address)
 }

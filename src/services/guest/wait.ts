@@ -172,6 +172,7 @@ export class WaitService extends Service {
     const now = await this.limit.run(wait.guest.node, () => this.guests.current(wait.guest))
     reportAnswer(wait.waitOptions, String(wait.guest.vmid), now)
     if (now.isErr()) return isStopped(wait) ? undefined : this.unseen(wait, now.error)
+
     this.follow(wait, now.value)
 
     const verdicts: Verdict[] = []
@@ -184,6 +185,7 @@ export class WaitService extends Service {
       // A request aborted by Ctrl-C says nothing about the guest, so keep the previous state.
       if (isStopped(wait)) return undefined
       if ('kind' in seen) return err(seen)
+
       verdicts.push(seen)
       if (seen.state === 'met' && needsRunning(condition)) wait.held.set(condition, seen)
     }
@@ -191,8 +193,10 @@ export class WaitService extends Service {
     wait.verdicts = verdicts
     const isMet = ({state}: Verdict): boolean => state === 'met'
     if (wait.request.any ? verdicts.some(isMet) : verdicts.every(isMet)) return ok(this.report(wait))
+
     const hopeless = whyImpossible(wait.request, verdicts)
     if (hopeless !== undefined) return err(this.failed(wait, hopeless))
+
     wait.agentNote.record(verdicts.some(({isAgentSilent}) => isAgentSilent === true))
     return undefined
   }
@@ -203,6 +207,7 @@ export class WaitService extends Service {
     const restarted = wait.runningSince !== undefined && since > wait.runningSince + RESTART_MARGIN_MS
     if (status !== 'running' || restarted) wait.held.clear()
     if (status === 'running') wait.runningSince = since
+
     wait.status = status
   }
 

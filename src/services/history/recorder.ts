@@ -76,6 +76,7 @@ export class Recorder {
       for (const watch of watches) {
         watch.writes--
         if (typeof outcome === 'object') watch.tasks.add(outcome.upid)
+
         watch.isWritten ||= outcome !== 'unknown'
         watch.replacedData ||= outcome !== 'unknown' && watch.kind.replacesData?.(request) === true
         if (outcome !== 'unknown') for (const name of secretsIn(request, watch.kind)) watch.secrets.add(name)
@@ -99,7 +100,9 @@ export class Recorder {
     await this.settle(finished, this.pve)
     const watches = scopes.map((scope) => this.watch(scope))
     for (const watch of watches) watch.writes++
+
     for (const watch of watches) watch.snapshot = await watch.before
+
     this.save(this.record())
     return watches
   }
@@ -160,6 +163,7 @@ const scopeKey = ({id = '', kind}: Scope): string => keyOf({kind: kind.kind, id}
  */
 async function forgetEndedTasks(watches: readonly Watch[], pve: Pve): Promise<void> {
   if (watches.every(({tasks}) => tasks.size === 0)) return
+
   const ended = (await pve.repository(TaskRepository).recent()).unwrapOr([]).filter(({state}) => state !== 'running')
   for (const {tasks} of watches) for (const {upid} of ended) tasks.delete(upid)
 }
@@ -219,6 +223,7 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
 /** Merges two changes of the same resource into one, from the first state to the last. */
 function combined(first: RecordedChange, second: RecordedChange): RecordedChange {
   if (!isChange(first)) return second
+
   const {before: _, ...last} = second
   const secrets = [...new Set([...(first.secrets ?? []), ...(second.secrets ?? [])])]
   return {

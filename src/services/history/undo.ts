@@ -61,6 +61,7 @@ export class HistoryUndoService extends Service {
       for (const result of await inParallel(changes, (change) => reversalOf(change, onConflict, reader))) {
         reversals.push(yield* result)
       }
+
       const conflicts = compact(reversals.map(({conflict}) => conflict))
       if (onConflict === 'fail' && conflicts.length > 0) return conflictFailure(record, conflicts)
 
@@ -92,16 +93,20 @@ function reversalOf(
   if (change.replacedData === true) {
     lost.push('the contents of its disks were replaced, and only its settings are reverted')
   }
+
   return safeTry(async function* () {
     if (kindNamed(change.kind) === undefined) {
       return ok({change, skipped: ['it was recorded by a newer version of homelab']})
     }
+
     if (state === 'unreadable') return ok({change, skipped: ['the login could not read the earlier settings']})
+
     const kind = kindOf(change)
     const present = yield* kind.read(reader, change.id)
     if (present !== undefined && kind.isReplaced?.(after ?? before ?? {}, present.settings) === true) {
       return ok({change, skipped: [`its ID now belongs to another ${kind.noun}, which is left alone`]})
     }
+
     const keys = before !== undefined && after !== undefined ? changedKeys(before, after) : undefined
     const found = conflictIn(change, present, yield* kind.comparer(reader))
     if (found === undefined) return ok({change, desired: restoring(change, before, keys), skipped: lost})
@@ -112,6 +117,7 @@ function reversalOf(
     if (onConflict === 'overwrite' && (present !== undefined || keys === undefined)) {
       return ok({change, conflict, desired: restoring(change, before, keys), skipped: lost})
     }
+
     const uncontested = found.keys.length === 0 ? undefined : keys?.filter((key) => !found.keys.includes(key))
     const desired = uncontested && restoring(change, before, uncontested)
     return ok({change, conflict, ...defined({desired}), skipped: [...lost, conflictText(conflict)]})
@@ -139,15 +145,18 @@ function conflictIn(
       keys: differingFrom(before),
     }
   }
+
   if (after === undefined) {
     return present && {message: 'was created again with other settings', keys: differingFrom(before)}
   }
+
   if (present === undefined) return {message: 'was deleted since', keys: []}
 
   const changedSince = differingFrom(after)
   if (before === undefined) {
     return changedSince.length === 0 ? undefined : {message: 'was changed since it was created', keys: changedSince}
   }
+
   const contested = changedKeys(before, after).filter(
     (key) => changedSince.includes(key) && differingFrom(before).includes(key),
   )

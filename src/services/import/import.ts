@@ -106,6 +106,7 @@ function withImportHint(failed: Failure, {name, source, vm}: VmImportRequest): F
   }
 
   if (failed.kind !== 'already-exists' || name !== undefined) return failed
+
   const isReduced = source.kind === 'esxi' && source.name !== vm.name
   const reason = isReduced ? `"${source.name}" becomes "${vm.name}" in Proxmox VE. ` : ''
   return {...failed, hint: `${reason}Choose another name with --name NAME`}

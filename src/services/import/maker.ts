@@ -124,6 +124,7 @@ export class VmImportMaker extends Service {
   ): Promise<Result<undefined, Failure>> {
     const config = await this.guests.config(guest)
     if (config.isErr()) return err(config.error)
+
     const isEsxi = request.source.kind === 'esxi'
     const planned = [
       // The size in an OVF descriptor is not reliable, and can differ from the real disk size.
@@ -136,9 +137,11 @@ export class VmImportMaker extends Service {
         .repository(NodeStorageRepository)
         .volumes(guest.node, storage, {vmid: guest.vmid}, NAMED)
       if (listed.isErr()) return err(listed.error)
+
       const found = listed.value.find((candidate) => candidate.volume === volume)
       const sizeBytes = found?.sizeBytes ?? minBytes
       if (found !== undefined && sizeBytes >= minBytes) continue
+
       const problem =
         found === undefined
           ? `is missing on ${storage}`
@@ -150,6 +153,7 @@ export class VmImportMaker extends Service {
     }
 
     if (!isEsxi) return ok(undefined)
+
     const hint = 'The copy may be outdated. Do not start it while the original runs'
     return this.checkSource(request, guest.node)
       .map(() => undefined)
@@ -179,6 +183,7 @@ function parametersOf(
 function uncheckedAddresses({devices}: CheckedImport, {guests, nodes}: ClusterResources): string[] {
   const offline = nodes.filter(({node, status}) => status !== 'online' && guests.some((guest) => guest.node === node))
   if (offline.length === 0 || !devices.nics.some(({spec}) => spec.has('macaddr'))) return []
+
   const names = offline.map(({node}) => node).join(', ')
   return [`cannot check whether a guest on ${names} (offline) has the same MAC address`]
 }

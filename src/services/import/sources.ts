@@ -76,6 +76,7 @@ export class ImportSourceService extends Service {
   ): Promise<Result<SourceList, Failure>> {
     const unknown = checkNodeAndStorage(resources, {node})
     if (unknown !== undefined) return err(unknown)
+
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((member) => member.node))
     const storages = resources.storages.filter(
       (storage) =>
@@ -111,6 +112,7 @@ export class ImportSourceService extends Service {
         .list(nodes[0], storage, {isNamed})
         .map((sources) => sources.map((source) => ({...source, nodes})))
     }
+
     return fail('refused', `storage "${storage}" is not active`, {
       hint: prose`For the reason: ${homelab`proxmox storage show ${storage}`}`,
       details: {reason: 'storage-inactive', storage},

@@ -96,6 +96,7 @@ export class OvaTransferService extends Service {
       if (forFile.isErr()) return forFile.error.message
       return storage === undefined ? [] : [{storage, content: 'images'}]
     }
+
     const request = {name, memoryBytes: 0, storagesOn, ...(node !== undefined && {node})}
     return bestNode(request, resources).map((place) => place.node)
   }

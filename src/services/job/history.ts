@@ -58,6 +58,7 @@ export class JobHistoryService extends Service {
           found.every((task) => task.state === 'running' || mayBeFailedCatchUp(job, task, timeZone)),
       )
       if (open.length === 0) break
+
       const due = open.filter(({job}) => together.some((task) => wasDue(job, task, timeZone)))
       const hasLateFailure = open.some(({job}) => together.some((task) => mayBeFailedCatchUp(job, task, timeZone)))
       if (due.length === 0 && !hasLateFailure && index >= LATE_STARTS) continue
@@ -76,6 +77,7 @@ export class JobHistoryService extends Service {
   /** Adds the parsed log to a backup task. Never fails: `log` is absent if it cannot be read. */
   async withLog(task: TaskSummary): Promise<BackupTask> {
     if (failedStorage(task) !== undefined) return {...task, log: readBackupLog([])}
+
     const lines = await this.limit.run(task.node, () =>
       readUpid(task.upid).asyncAndThen((upid) => this.taskList.log(upid)),
     )

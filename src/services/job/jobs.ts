@@ -129,6 +129,7 @@ export class BackupJobService extends Service {
       const plan = yield* this.plan(id, job, request, resources)
       const {keepRules} = request
       if (keepRules === undefined) return this.#guarded(job, plan)
+
       // An inherited policy depends on the other changes, such as a new storage.
       const keep = withRules(yield* this.retention.policyOf(changedJob(job, plan.preview)), keepRules)
       return this.#guarded(job, yield* this.plan(id, job, {...request, keep}, resources))
@@ -169,6 +170,7 @@ export class BackupJobService extends Service {
       .andThen(([jobs, {guests}]) => {
         const job = jobs.find((candidate) => candidate.id === id)
         if (job === undefined) return err(missingAfterWrite(id, isNew))
+
         const left = jobDifferences(job.options, parameters, unset)
         if (left.length > 0) return err(changedConcurrently(id, left))
         return ok({...viewOf(job, guests), changed, changes, warnings})
@@ -223,6 +225,7 @@ export class BackupJobService extends Service {
     if (notificationMode !== undefined) {
       gates.push(this.releases.require('--notification-mode', '8.2', 'Use --mailto and --mail-notification instead'))
     }
+
     return ResultAsync.combine(gates).map(() => undefined)
   }
 
@@ -232,6 +235,7 @@ export class BackupJobService extends Service {
    */
   #runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
     if (schedule === undefined) return okAsync([])
+
     const event = parseCalendarEvent(schedule)
     if (event.isErr()) return errAsync(badSchedule(schedule, event.error))
     return this.jobs.analyze(schedule, this.clock.now() / 1000, PREVIEW_RUNS).andThen((runs) =>
@@ -276,6 +280,7 @@ function savesOf({vmid, volumes}: IncludedGuest, guests: readonly Guest[]): JobD
 export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJob, Failure> {
   const job = jobs.find((candidate) => candidate.id === id)
   if (job !== undefined) return ok(job)
+
   const ids = jobs.map((candidate) => candidate.id)
   return fail('not-found', `backup job "${id}" not found`, {
     isDefinite: true,

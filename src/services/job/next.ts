@@ -49,6 +49,7 @@ export class JobNextService extends Service {
     ]).andThen(([jobs, {guests, nodes}]) => {
       const chosen = choose(jobs, query)
       if (chosen.isErr()) return errAsync(chosen.error)
+
       const online = nodes.filter(({status}) => status !== 'offline').map(({node}) => node)
       return new ResultAsync(this.plan(chosen.value, guests, online, query.count))
     })
@@ -77,6 +78,7 @@ export class JobNextService extends Service {
       if (names.size > 1) {
         const found = inEachZone(schedule, job, guests, zones, this.clock.now() / 1000, count)
         if (found.isErr()) return err(found.error)
+
         runs.push(...found.value.map((run) => ({...run, ...aboutJob(job, guests)})))
         continue
       }
@@ -85,6 +87,7 @@ export class JobNextService extends Service {
       const times = requested.get(schedule) ?? (await this.jobs.analyze(schedule, this.clock.now() / 1000, count))
       requested.set(schedule, times)
       if (times.isErr()) return err(times.error)
+
       runs.push(...times.value.map((at) => ({...runAt(at, schedule, zone), ...aboutJob(job, guests)})))
     }
 
@@ -126,6 +129,7 @@ function inEachZone(
 ): Result<PlannedRun[], Failure> {
   const event = parseCalendarEvent(schedule)
   if (event.isErr()) return err(badSchedule(schedule, event.error))
+
   const own = new Set(job === undefined ? [] : guestsOfJob(job, guests).map(({node}) => node))
   const byZone = new Map<string, string[]>()
   for (const [node, zone] of zones) {
@@ -149,6 +153,7 @@ function runAt(at: number, schedule: string, timeZone: string | undefined): Plan
 
 function aboutJob(job: BackupJob | undefined, guests: readonly Guest[]): Partial<PlannedRun> {
   if (job === undefined) return {}
+
   const {all, exclude, guests: named, node, pool} = viewOf(job, guests)
   return defined({
     job: job.id,

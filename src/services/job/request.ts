@@ -33,11 +33,13 @@ export function optionsFrom(
 ): Result<JobOptions, Failure> {
   const ids = (names: readonly string[] | undefined): Result<number[] | undefined, Failure> => {
     if (names === undefined) return ok(undefined)
+
     const found: number[] = []
     for (const name of names) {
       const guest = resolveGuest(resources.guests, undefined, name)
       // The job may still have the VMID of a deleted guest.
       if (guest.isErr() && !(guest.error.kind === 'not-found' && isNamed(before, name))) return err(guest.error)
+
       found.push(guest.isOk() ? guest.value.vmid : (vmidIn(name) ?? 0))
     }
 
@@ -48,6 +50,7 @@ export function optionsFrom(
     ([chosen, added, removed, excluded]): Result<JobOptions, Failure> => {
       const change = (added ?? removed) !== undefined
       if (change && before?.vmids === undefined) return err(noGuestList())
+
       const drop = new Set(removed)
       const vmids = change
         ? [...new Set([...(before?.vmids ?? []), ...(added ?? [])])].filter((vmid) => !drop.has(vmid))

@@ -21,6 +21,7 @@ export function jobWarnings(
   if (job.node !== undefined && !nodes.some(({node}) => node === job.node)) {
     const unknown = nodeNotFound(job.node, nodes)
     if (job.node !== before?.node) return err({...unknown, details: {field: 'node', value: job.node}})
+
     warnings.push(unknown.message)
   }
 
@@ -28,6 +29,7 @@ export function jobWarnings(
   const selection = {all, exclude, ...(vmids !== undefined && {vmids}), ...(pool !== undefined && {pool})}
   const saved = guestsOfJob({...selection, ...(node !== undefined && {node})}, guests)
   if (saved.length === 0) warnings.push('this job includes no existing guest')
+
   const elsewhere =
     node === undefined || vmids === undefined
       ? []
@@ -37,7 +39,9 @@ export function jobWarnings(
       `not backed up, because the job is restricted to ${node ?? ''}: ${elsewhere.map((guest) => guest.name ?? guest.vmid).join(', ')}`,
     )
   }
+
   if (job.storage === undefined) return ok(warnings)
+
   const places = storages.filter(({storage}) => storage === job.storage)
   if (!places.some(({content}) => content.includes('backup'))) {
     const unusable = noBackups(job.storage, places.length > 0, resources)

@@ -149,6 +149,7 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
     if (targets.selectors.length > 0 && selected.length === 0 && targets.allowEmpty !== true) {
       return err(noMatch(type, targets.selectors))
     }
+
     return ok([...new Map([...chosen, ...selected].map((guest) => [guest.vmid, guest])).values()])
   })
 }
@@ -182,6 +183,7 @@ export function resolveGuest(
   if (guest !== undefined && found.length > 1 && found.some(({vmid}) => vmid === vmidIn(nameOrId))) {
     return err(ambiguousGuest(nameOrId, found))
   }
+
   if (another !== undefined) return err(ambiguousGuest(nameOrId, own, type))
   if (guest !== undefined) return ok(guest)
 

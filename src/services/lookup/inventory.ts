@@ -99,6 +99,7 @@ export class Inventory extends ClusterRepository {
       !offline.has(nodeStorage.node)
     const unknown = reported.nodes.filter(({status}) => status === 'unknown')
     for (const {node} of unknown) this.connection.storageWatch.suspect(node)
+
     const silent = kind !== 'vm' && unknown.length > 0
     const complete =
       silent || reported.storages.some(isMissing)
@@ -116,6 +117,7 @@ export class Inventory extends ClusterRepository {
       ),
     ).filter((list) => !has(read, list))
     if (names === undefined) return this.withCurrent(resources, left)
+
     const called = (name: string, {guests}: ClusterResources): Guest[] => findGuestsByName(guests, name)
     const meant = listsContaining(names.flatMap((name) => called(name, resources)))
     const confirmed = await this.withCurrent(
@@ -135,6 +137,7 @@ export class Inventory extends ClusterRepository {
   /** Reads lists of guests from the nodes. If that fails, the reported state is kept. */
   private async withCurrent(resources: ClusterResources, lists: readonly GuestList[]): Promise<ClusterResources> {
     if (lists.length === 0) return resources
+
     const read = await Promise.all(lists.map(({node, type}) => this.guests.list(node, type)))
     const known = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
     const answered = lists.filter((_, index) => read[index]?.isOk())
@@ -142,6 +145,7 @@ export class Inventory extends ClusterRepository {
     for (const guest of read.flatMap((list) => list.unwrapOr([]))) {
       guests.set(guest.vmid, withReported(guest, known.get(guest.vmid)))
     }
+
     return {...resources, guests: [...guests.values()]}
   }
 }
@@ -157,6 +161,7 @@ function listsContaining(guests: readonly Guest[]): GuestList[] {
 /** Combines the guest in its node's list with values that only the cluster reports. */
 function withReported(guest: Guest, reported: Guest | undefined): Guest {
   if (reported === undefined) return guest
+
   const {cpuUsage, haState, pool} = reported
   const {cpus, lock, name, node, status, tags, template, type, vmid, ...figures} = guest
   const shown = status === 'running' && RUNNING.has(reported.status) ? reported.status : status

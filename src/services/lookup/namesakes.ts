@@ -28,6 +28,7 @@ export class NameConflicts extends Service {
       // If both clients detect the conflict, the guest with the lower VMID keeps the name.
       return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
     }
+
     const {clock} = this
     const deadline = awakeTime(clock) + RENAME_WAIT_MS
     const settled = await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
@@ -42,6 +43,7 @@ export class NameConflicts extends Service {
     const guests = current.map((resources) => resources.guests.filter(conflicts)).unwrapOr([])
     const [other] = guests.filter((candidate) => candidate.name === name && candidate.vmid !== vmid).sort(byVmid)
     if (other === undefined) return undefined
+
     // If a node did not respond, the list may contain old names of its guests.
     const config = (await this.guests.config(other)).unwrapOr<Record<string, unknown>>({})
     return (config['name'] ?? config['hostname']) === name ? other : undefined

@@ -26,8 +26,10 @@ export function chooseNode<C extends NodeCandidate>(
 
   const known = checkNode(named, guest, resources)
   if (known.isErr()) return err(known.error)
+
   const suitable = placement.candidates.find((candidate) => candidate.node === named)
   if (suitable !== undefined) return ok({placement, candidate: suitable})
+
   const {lacks, reason} = placement.rejected.find(({node}) => node === named) ?? {reason: 'not eligible'}
   if (lacks === undefined) return err(cannotTake('refused', named, guest, reason))
   return err({...cannotTake('no-capacity', named, guest, reason), hint: HINTS[lacks]})

@@ -109,14 +109,18 @@ export class DrainService extends Service {
   ): Promise<Result<Plan<DrainPlan, Drained>, Failure>> {
     const ready = await this.watch.ready(node)
     if (ready.isErr()) return err(ready.error)
+
     const read = this.settings.journals(node).read()
     if (read.isErr()) return err(read.error)
+
     const journal = read.value
     const moving = (journal?.steps ?? []).filter(({state}) => state === 'begun' || state === 'returning')
     const settled = await this.watch.settled(new Set(moving.map(({vmid}) => vmid)), waitOptions)
     if (settled.isErr()) return err(settled.error)
+
     const factsRead = await this.facts.read((guest) => guest.node === node, node)
     if (factsRead.isErr()) return err(factsRead.error)
+
     const facts = factsRead.value
     const kept = journal === undefined ? [] : stepsToResume(journal, facts.guests)
     const resumed = openSteps(kept).length > 0
@@ -167,6 +171,7 @@ export class DrainService extends Service {
     const {node} = plan
     if (!plan.possible) return err(blockedFailure(plan, held))
     if (steps.length === 0) return this.finish(plan, undefined, false)
+
     const taken = JournalKeeper.take(this.settings.journals(node), {
       version: 1,
       node,
@@ -179,6 +184,7 @@ export class DrainService extends Service {
       steps,
     })
     if (taken.isErr()) return err(taken.error)
+
     const keeper = taken.value
     const moves = new JournalledMoves(this.pve, {keeper, waitOptions, policy: this.settings.policy})
     let stopped: Failure | undefined
@@ -209,6 +215,7 @@ export class DrainService extends Service {
       await shutDown()
       if (mayStart()) await act(this.letHaMove(byHa, keeper, waitOptions))
       if (stopped !== undefined) return err(stoppedFailure(stopped, keeper.journal))
+
       // Plan the remaining guests again, because HA may have used up the memory on their target nodes.
       const {whenBlocked, withStopped} = plan
       const rest = await this.plan(node, {parallel, blocked: whenBlocked, withStopped}, waitOptions)
@@ -240,8 +247,10 @@ export class DrainService extends Service {
       keeper.change((journal) => [...vmids].reduce((changed, vmid) => withState(changed, vmid, state), journal))
     const noted = setAll('begun')
     if (noted.isErr()) return noted
+
     const enabled = maintenance === true ? await this.maintenance.set(node, true) : ok(undefined)
     if (enabled.isErr()) return enabled
+
     const moved = await this.maintenance.moved(node, 'away', vmids, waitOptions)
     return moved.andThen(() => setAll('done'))
   }
@@ -263,6 +272,7 @@ export class DrainService extends Service {
         ),
       )
       if (noted.isErr()) return noted
+
       onMoved()
     }
 
@@ -278,6 +288,7 @@ export class DrainService extends Service {
     const {node} = plan
     const resourcesRead = await this.watch.settled(new Set(), NO_WAIT)
     if (resourcesRead.isErr()) return err(resourcesRead.error)
+
     const expected = new Set(plan.blocked.map(({vmid}) => vmid))
     const here = resourcesRead.value.guests.filter((guest) => guest.node === node && takesMemory(guest))
     const shut = new Set(
@@ -307,6 +318,7 @@ export class DrainService extends Service {
       empty: left.length === 0,
       moved: steps.flatMap((step) => {
         if (step.action === 'shutdown') return []
+
         const to = step.action === 'move' ? step.to : at.get(step.vmid)
         return to === undefined ? [] : [{...guestRef(step), to}]
       }),

@@ -59,6 +59,7 @@ export class JournalledMoves extends Service {
   async move(request: JournalledMove): Promise<Result<string | undefined, Failure>> {
     const now = await this.find(request.vmid)
     if (now.isErr()) return err(now.error)
+
     const guest = now.value.guests.find(({type, vmid}) => vmid === request.vmid && type === request.type)
     if (guest === undefined) return ok(undefined)
     if (guest.node !== request.from) {
@@ -108,11 +109,14 @@ export class JournalledMoves extends Service {
   ): Promise<Result<void, Failure>> {
     const now = await this.find(who.vmid)
     if (now.isErr()) return err(now.error)
+
     const guest = now.value.guests.find(({type, vmid}) => vmid === who.vmid && type === who.type)
     if (guest === undefined) return ok(undefined)
     if (guest.node !== node) return err(movedByOthers(guest, {from: node}))
+
     const noted = this.settings.keeper.change((journal) => withState(journal, who.vmid, before))
     if (noted.isErr()) return noted
+
     const done = await this.powers.power(verb, guest, {}, this.settings.waitOptions)
     if (done.isOk()) return ok(undefined)
     return err((await this.watch.classifyFailure(done.error, guest, verb === 'shutdown')).failure)
@@ -121,6 +125,7 @@ export class JournalledMoves extends Service {
   private async find(vmid: number) {
     const waitFailure = checkDeadline(this.settings.waitOptions, this.clock, 'the preceding guests')
     if (waitFailure !== undefined) return err(waitFailure)
+
     const quorum = await this.watch.quorum()
     return quorum.isErr() ? err(quorum.error) : this.watch.settled(new Set([vmid]), this.settings.waitOptions)
   }
@@ -128,6 +133,7 @@ export class JournalledMoves extends Service {
   private async send(guest: Guest, request: JournalledMove): Promise<Result<string | undefined, Failure>> {
     const noted = this.settings.keeper.change((journal) => withState(journal, request.vmid, request.before))
     if (noted.isErr()) return err(noted.error)
+
     const moved = await this.mover.move(
       guest,
       // The plan has already checked the free space.
@@ -135,6 +141,7 @@ export class JournalledMoves extends Service {
       this.settings.waitOptions,
     )
     if (moved.isOk()) return this.arrived(guest, request, moved.value.node)
+
     const {failure: judged, node} = await this.watch.classifyFailure(moved.error, guest, guest.status === 'running')
     // If the guest is known to be unchanged, there is nothing to undo later.
     const asBefore = exitCodeOf(judged) === EXIT_REFUSED && judged.kind !== 'no-quorum' && node === request.from
@@ -153,6 +160,7 @@ export class JournalledMoves extends Service {
     node = guest.node,
   ): Promise<Result<string, Failure>> {
     if (!begun || mode !== 'restart') return ok(node)
+
     const started = await this.powers.power('start', {...guest, node}, {}, this.settings.waitOptions)
     if (started.isOk()) return ok(node)
     return err((await this.watch.classifyFailure(started.error, guest, false)).failure)

@@ -34,6 +34,7 @@ export class MaintenanceMode extends Service {
    */
   async obstacle(node: string): Promise<Failure | undefined> {
     if (this.run === undefined) return failure('not-supported', 'SSH is not set up')
+
     const answer = await this.run(node, ['ha-manager', 'status'])
     return answer.isErr() ? answer.error : undefined
   }
@@ -66,6 +67,7 @@ export class MaintenanceMode extends Service {
     for (;;) {
       const resourcesRead = await this.cluster.resources()
       if (resourcesRead.isErr()) return err(resourcesRead.error)
+
       const guests = resourcesRead.value.guests.filter(({vmid}) => vmids.has(vmid))
       const missing = guests.filter(
         (guest) => isMoving(guest) || (takesMemory(guest) && (guest.node === node) === (direction === 'away')),
@@ -77,11 +79,13 @@ export class MaintenanceMode extends Service {
       const now = new Set(missing.filter((guest) => isMoving(guest)).map(({vmid}) => vmid))
       for (const vmid of moving) if (!now.has(vmid)) tries.set(vmid, (tries.get(vmid) ?? 0) + 1)
       if (now.size > 0 || moving.size > 0) changedAt = awakeTime(this.clock)
+
       moving = now
       const stuck = missing.find(({haState, vmid}) => haState === 'error' || (tries.get(vmid) ?? 0) >= MAX_TRIES)
       if (stuck !== undefined) return err(notMoved(stuck, node, direction))
       if (awakeTime(this.clock) - changedAt > GRACE_MS) {
         if (isReady && direction === 'back') return ok(guests)
+
         const [guest] = missing
         if (guest !== undefined && isReady) return err(notMoved(guest, node, direction))
         return fail('refused', `HA did not ${direction === 'away' ? 'start' : 'end'} the maintenance mode of ${node}`, {
@@ -94,6 +98,7 @@ export class MaintenanceMode extends Service {
       waitOptions.onStep?.({text: `waiting for ${what}`})
       const waitFailure = checkDeadline(waitOptions, this.clock, what)
       if (waitFailure !== undefined) return err(waitFailure)
+
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }

@@ -135,6 +135,7 @@ export class MigrateService extends Service {
     return this.examine(listed, request).andThen((candidate): Result<Plan<MovePreview, MovedGuest>, Failure> => {
       const {check, guest, refusal, running} = candidate
       if (refusal !== undefined) return err(refusal)
+
       const to = request.target
       if (guest.node === to) {
         const unchanged = {...guestChange(guest, stateOf(candidate), false), from: guest.node}
@@ -174,6 +175,7 @@ export class MigrateService extends Service {
       waitOptions,
     )
     if (sent.isErr()) return err(sent.error)
+
     const mode = moveModeOf(guest.type, running)
     const guard = new PoolGuard(this.pve, {node: target, type: guest.type, volumes: copies}, waitOptions)
     // The task of an HA guest only queues the migration.
@@ -182,9 +184,11 @@ export class MigrateService extends Service {
     if (waitOptions.detach === true) {
       return ok({...guestChange(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
     }
+
     waitOptions.onStep?.({text: what})
     const ended = await guard.waitOk(sent.value, what)
     if (ended.isErr()) return err(ended.error)
+
     const arrived = isQueued
       ? await this.arrival(candidate, target, what, sent.value, waitOptions)
       : await this.verifyOnTarget(guest, target, what)
@@ -211,13 +215,16 @@ export class MigrateService extends Service {
         const found = await locateGuest(this.cluster, guest)
         reportAnswer(waitOptions, upid, found)
         if (found.isErr()) return found.error.kind === 'not-found' ? err(found.error) : undefined
+
         const {haState = '', node} = found.value
         const moving = HA_MOVING.has(haState) || (running && haState === 'stopped')
         begun ||= moving || node !== guest.node
         if (node === target && !moving) return ok(found.value)
         if (haState === 'error') return err(notMoved(found.value, target, 'HA reports the state "error"', upid))
+
         const idle = !moving && (begun || awakeTime(this.clock) - requested > HA_GRACE_MS)
         if (!idle || node === target) return undefined
+
         const why = begun ? 'HA moved it to another node, or back' : 'HA did not start the migration'
         return err(notMoved(found.value, target, why, upid))
       },
@@ -290,6 +297,7 @@ export class MigrateService extends Service {
       const index = new PlaceIndex({guests, nodes, storages, rules: NO_HA_RULES})
       const replicas = await this.facts.replicaNodes([guest], {storages})
       if (replicas.isErr()) return {refusal: replicas.error}
+
       const replicaNodes = replicas.value.get(guest.vmid) ?? []
       const moving = {...guest, needs, replicaNodes, status: running ? ('running' as const) : ('stopped' as const)}
       const tie = snapshotMigrationBlocker(moving, index, target)

@@ -69,12 +69,14 @@ export class ReturnService extends Service {
   ): Promise<Result<Plan<NodeReturnPlan, Returned>, Failure>> {
     const read = this.settings.journals(node).read()
     if (read.isErr()) return err(read.error)
+
     const ready = await this.watch.ready(node)
     const journal = read.value
     // Without a journal there is nothing to move, so it does not matter whether moves are possible.
     if (ready.isErr() && (journal !== undefined || exitCodeOf(ready.error) !== EXIT_CODES.refused)) {
       return err(ready.error)
     }
+
     if (journal === undefined) {
       const nothing = {moves: [], starts: [], blocked: [], home: [], gone: [], byHa: []}
       const preview = {node, known: false, maintenance: false, ...nothing}
@@ -85,12 +87,14 @@ export class ReturnService extends Service {
     const vmids = new Set(origins.map(({vmid}) => vmid))
     const settled = await this.watch.settled(vmids, waitOptions)
     if (settled.isErr()) return err(settled.error)
+
     const facts = await this.facts.read(({vmid}) => vmids.has(vmid))
     return facts.andThen((known) => {
       const maintenance = journal.maintenance === true
       if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry))) {
         return err(maintained(node))
       }
+
       const policy = this.returnPolicy()
       const ready = maintenance ? withMaintenance(known, node, false) : known
       const wanted = haReturns(ready, node)
@@ -147,8 +151,10 @@ export class ReturnService extends Service {
     if (blocked.length > 0 && plan.moves.length + plan.starts.length + back.length === 0 && !actsHa) {
       return err(allBlocked(plan))
     }
+
     const taken = JournalKeeper.take(this.settings.journals(node), remaining(journal, plan, this.settings.run))
     if (taken.isErr()) return err(taken.error)
+
     const keeper = taken.value
     const moves = new JournalledMoves(this.pve, {keeper, waitOptions, policy})
     if (actsHa) {
@@ -164,6 +170,7 @@ export class ReturnService extends Service {
     const act = async (guest: GuestRef, work: Promise<Result<void, Failure>>): Promise<boolean> => {
       const done = await work
       if (done.isOk()) return true
+
       failed.push({...guestRef(guest), error: done.error})
       if (stopsReturn(done.error)) stopped ??= done.error
       return false
@@ -175,6 +182,7 @@ export class ReturnService extends Service {
       const done = await moves.move({...move, copies: move.copies !== undefined, begun, ...states})
       if (done.isErr()) return err(done.error)
       if (done.value !== undefined && done.value !== node) return err(elsewhere(move, done.value))
+
       moved.push({...guestRef(move), from: move.from})
       const all = back.length + plan.moves.length
       waitOptions.onStep?.({text: `return to ${node}: ${moved.length} of ${all}`, fraction: moved.length / all})
@@ -185,6 +193,7 @@ export class ReturnService extends Service {
     const start = async (guest: PlannedStart): Promise<Result<void, Failure>> => {
       const done = await moves.power('start', guest, guest.node, 'returning')
       if (done.isErr()) return done
+
       started.push(guestRef(guest))
       return keeper.change((current) => withoutStep(current, guest.vmid))
     }
@@ -204,6 +213,7 @@ export class ReturnService extends Service {
       mayStart,
     )
     if (stopped !== undefined) return err(stoppedFailure(stopped, keeper.journal))
+
     const result = resultOf(plan, moved, started, failed)
     return result.complete ? keeper.remove().map(() => result) : ok(result)
   }
@@ -220,14 +230,17 @@ export class ReturnService extends Service {
     const mode = new MaintenanceMode(this.pve, this.settings.rootShell)
     const before = await this.cluster.resources()
     if (before.isErr()) return err(before.error)
+
     const ended = maintenance ? await mode.set(node, false) : ok(undefined)
     // The failure does not matter if the maintenance mode has already ended.
     if (ended.isErr() && before.value.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry))) {
       return err(ended.error)
     }
+
     const vmids = new Set(byHa.map(({vmid}) => vmid))
     const moved = await mode.moved(node, 'back', vmids, waitOptions)
     if (moved.isErr()) return err(moved.error)
+
     const from = new Map(before.value.guests.map((guest) => [guest.vmid, guest.node]))
     const noted = keeper.change(({maintenance: _, ...journal}) => ({
       ...journal,

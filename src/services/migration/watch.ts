@@ -73,8 +73,10 @@ export class DrainWatch extends Service {
     for (;;) {
       const resourcesRead = await this.cluster.resources()
       if (resourcesRead.isErr()) return err(resourcesRead.error)
+
       const tasks = vmids.size === 0 ? ok([]) : await this.taskList.recent()
       if (tasks.isErr()) return err(tasks.error)
+
       // The tasks of a dead node stay in the list as running.
       const online = new Set(resourcesRead.value.nodes.filter(({status}) => status === 'online').map(({node}) => node))
       const task = tasks.value.find(
@@ -85,10 +87,12 @@ export class DrainWatch extends Service {
       )
       if (moving === undefined) return ok(resourcesRead.value)
       if (!online.has(moving.node)) return err(lost(moving, `its node ${moving.node} is offline`))
+
       const what = `${guestLabel(moving)}, which is already being moved, started or shut down`
       waitOptions.onStep?.({text: `waiting for ${what}`})
       const waitFailure = checkDeadline(waitOptions, this.clock, what, task?.upid)
       if (waitFailure !== undefined) return err(waitFailure)
+
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
@@ -99,6 +103,7 @@ export class DrainWatch extends Service {
    */
   async classifyFailure(failed: Failure, who: GuestRef, ran: boolean): Promise<ClassifiedFailure> {
     if (CLIENT_FAILURES.has(failed.kind)) return {failure: failed}
+
     const quorum = await this.quorum()
     const found = await this.cluster.resources()
     if (quorum.isErr() && quorum.error.kind === 'no-quorum') {
@@ -108,8 +113,10 @@ export class DrainWatch extends Service {
     }
 
     if (found.isErr()) return unknown(failed, `and its location is unknown: ${found.error.message}`)
+
     const guest = found.value.guests.find(({vmid}) => vmid === who.vmid)
     if (guest === undefined) return unknown(failed, 'and it is missing from the list of guests')
+
     const node = found.value.nodes.find((nodeEntry) => nodeEntry.node === guest.node)
     if (node?.status !== 'online') {
       return unknown(
@@ -117,10 +124,13 @@ export class DrainWatch extends Service {
         `and its node ${guest.node} ${node?.status === 'offline' ? 'is offline' : 'does not respond'}`,
       )
     }
+
     if (guest.lock !== undefined && failed.kind !== 'locked') return unknown(failed, `and it is locked (${guest.lock})`)
+
     const status = await this.guests.status(guest)
     if (status.isErr()) return unknown(failed, `and its status is unknown: ${status.error.message}`)
     if (ran && status.value === 'stopped') return unknown(failed, `and it is stopped on ${guest.node}`)
+
     const judged: Failure =
       EXIT_CODES[failed.kind] === EXIT_CODES.refused
         ? failed

@@ -136,6 +136,7 @@ export class NodeInfoService extends Service {
           ),
         )
       }
+
       for (const name of names) {
         const checked = checkNode(name, undefined, resources)
         if (checked.isErr()) return errAsync(checked.error)

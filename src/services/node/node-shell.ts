@@ -63,11 +63,13 @@ export async function shellObstacle(node: string, ssh: NodeShell): Promise<Shell
   const answer = await ssh(node, nodeCommand('identify'))
   if (answer.isErr()) return {reason: `SSH to ${node} failed: ${answer.error.message}`, hint: answer.error.hint}
   if (answer.value.trim() === '') return {reason: SSH_UNCONFIRMED}
+
   // A wrong address in the SSH settings must not lead to a change on another machine.
   const [user, host = ''] = answer.value.trim().split(/\r?\n/).slice(-2)
   if (user !== 'root' || host.split('.')[0]?.toLowerCase() !== node.toLowerCase()) {
     return {reason: `SSH does not reach a root shell on ${node}`}
   }
+
   return undefined
 }
 

@@ -82,6 +82,7 @@ export class NodePowerService extends Service {
   async check(verb: NodePowerVerb, node: string, force: boolean): Promise<Result<boolean, Failure>> {
     const status = await this.cluster.status()
     if (status.isErr()) return err(status.error)
+
     const {cluster, members} = status.value
     const member = members.find((nodeEntry) => nodeEntry.node === node)
     if (member === undefined) return err(nodeNotFound(node, members))
@@ -96,10 +97,13 @@ export class NodePowerService extends Service {
     }
 
     if (force) return ok(true)
+
     const resourcesRead = await this.cluster.current({nodes: [node]})
     if (resourcesRead.isErr()) return err(resourcesRead.error)
+
     const journal = this.journals(node).read()
     if (journal.isErr()) return err(journal.error)
+
     const here = await this.running(
       resourcesRead.value.guests.filter((guest) => guest.node === node && takesMemory(guest)),
       journal.value,
@@ -115,6 +119,7 @@ export class NodePowerService extends Service {
     }
 
     if (cluster === undefined || members.length < 2) return ok(true)
+
     // Without permission to read the votes, each node counts as one.
     const votes = (await this.nodes.votes()).unwrapOr(new Map<string, number>())
     const device = (await this.nodes.quorumDevice(members.length)).unwrapOr(undefined)
@@ -133,11 +138,13 @@ export class NodePowerService extends Service {
    */
   private async running(guests: readonly Guest[], journal: DrainJournal | undefined): Promise<Guest[]> {
     if (journal?.phase !== 'drained') return [...guests]
+
     const left = new Set(journal.left)
     const shut = new Set(journal.steps.filter(({action}) => action === 'shutdown').map(({vmid}) => vmid))
     const found: Guest[] = []
     for (const guest of guests) {
       if (left.has(guest.vmid)) continue
+
       const status = shut.has(guest.vmid) ? (await this.guests.status(guest)).unwrapOr('unknown') : guest.status
       if (status !== 'stopped') found.push(guest)
     }
@@ -167,6 +174,7 @@ export class NodePowerService extends Service {
     // A node that shuts down may be off before its response arrives.
     if (sent.isErr() && (verb === 'wake' || sent.error.kind !== 'outcome-unknown')) return err(sent.error)
     if (detach) return ok({node, verb, state: 'asked', changed: true, seconds: 0})
+
     const goal = verb === 'shutdown' ? 'off' : 'back'
     const what = verb === 'shutdown' ? `${node} to shut down` : `${node} to come back`
     waitOptions.onStep?.({text: `waiting for ${what}`})
@@ -185,8 +193,10 @@ export class NodePowerService extends Service {
     for (;;) {
       const seen = await this.stateOf(node)
       if (seen.isErr() && waitOptions.signal?.aborted === true) return err(stopped() ?? seen.error)
+
       const elapsed = this.clock.now() - sentAt
       if (seen.isErr() && !TRANSIENT_FAILURES.has(seen.error.kind)) return err(seen.error)
+
       // When the last node is off, nothing responds at all.
       const online = seen.isOk() && seen.value.online
       const uptime = seen.isOk() ? seen.value.uptimeSeconds : undefined
@@ -200,9 +210,11 @@ export class NodePowerService extends Service {
             uptime !== undefined &&
             (verb === 'wake' || isNewBoot(uptime, elapsed, wasOff, before.value.uptimeSeconds))
       if (done) return ok({node, verb, state: goal, changed: true, seconds: Math.round(elapsed / 1000)})
+
       wasOff ||= !online
       const waitFailure = stopped()
       if (waitFailure !== undefined) return err(waitFailure)
+
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
@@ -210,9 +222,11 @@ export class NodePowerService extends Service {
   private async stateOf(node: string): Promise<Result<NodeState, Failure>> {
     const status = await this.cluster.status()
     if (status.isErr()) return err(status.error)
+
     const {members} = status.value
     const member = members.find((nodeEntry) => nodeEntry.node === node)
     if (member === undefined) return err(nodeNotFound(node, members))
+
     const resourcesRead = await this.cluster.resources('node')
     return resourcesRead.map(({nodes}) => {
       const own = nodes.find((nodeEntry) => nodeEntry.node === node)

@@ -44,6 +44,7 @@ export class NodeRepositoriesService extends Service {
         if (changed && subscription.status === 'active') {
           warnings.push(`${node} has an active subscription, so it could keep using the enterprise repository`)
         }
+
         // Enable first, so that an interrupted switch never leaves the node without a repository. Proxmox VE appends new entries,
         // so the indexes of the enterprise entries stay valid.
         const steps = [
@@ -55,6 +56,7 @@ export class NodeRepositoriesService extends Service {
           for (const step of steps) done = done.andThen(step)
           return done.map(() => result)
         }
+
         return makePlan({preview: result, changes: changed, warnings, apply})
       })
   }

@@ -35,6 +35,7 @@ export class NodeSshService extends Service {
     return this.cluster.status().andThen(({members}) => {
       const member = members.find((nodeEntry) => nodeEntry.node === node)
       if (member === undefined) return err(nodeNotFound(node, members))
+
       const host = configuredHost(this.settings, node) ?? member.ip
       if (!member.online) return fail('node-offline', `node ${node} is offline`, {details: {node}})
       if (host === undefined) {

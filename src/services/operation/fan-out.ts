@@ -33,13 +33,16 @@ export async function fanOut<I, T>(
     for (const queue of waiting) {
       for (const index of queue) {
         if ((failFast && failed) || signal?.aborted === true) return
+
         const target = targets[index] as I
         const result = await act(target)
         if (result.isErr()) failed = true
+
         results[index] = targetResult(nameOf(target), result)
       }
     }
   }
+
   await Promise.all(Array.from({length: Math.min(parallel, queues.size)}, worker))
   return results.filter((result) => result !== undefined)
 }

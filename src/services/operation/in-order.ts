@@ -24,6 +24,7 @@ export async function inOrder<U extends Unit>(
       const at = waiting.findIndex(({after}) => after.every((vmid) => !open.has(vmid)))
       const [unit] = at < 0 ? [] : waiting.splice(at, 1)
       if (unit === undefined) break
+
       const work = act(unit).then((well) => {
         running.delete(work)
         if (well) for (const vmid of unit.vmids) open.delete(vmid)
@@ -32,6 +33,7 @@ export async function inOrder<U extends Unit>(
     }
 
     if (running.size === 0) return
+
     await Promise.race(running)
   }
 }

@@ -10,6 +10,7 @@ export class NodeLimit {
     const busy = this.#busy.get(node) ?? 0
     if (busy < this.most) this.#busy.set(node, busy + 1)
     else await this.#turn(node)
+
     try {
       return await work()
     } finally {

@@ -57,15 +57,19 @@ export async function recoverTask<T = string>(
   {mayRepeat, signal}: StartOptions,
 ): Promise<Result<T | string, Failure>> {
   if (failed.kind !== 'outcome-unknown') return err(failed)
+
   const found = await findLostTask(pve, task, sinceMs, signal)
   if (found !== undefined) return ok(found)
   if (mayRepeat !== undefined && !(await mayRepeat())) return err(failed)
+
   const second = await send()
   if (second.isOk()) return second
+
   // The first request may have arrived late and caused the retry to be refused.
   const late = await findLostTask(pve, task, sinceMs, signal)
   if (late !== undefined) return ok(late)
   if (isVmidTaken(second.error)) return second
+
   const filter = task.type === undefined ? [] : ['--type', task.type]
   return err({
     ...failed,
@@ -135,6 +139,7 @@ export function retryIfLocked<T>(
       if (!isLocked || attempt === LOCK_ATTEMPTS) return result
     }
   }
+
   return new ResultAsync(runAll())
 }
 

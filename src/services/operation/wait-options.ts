@@ -49,6 +49,7 @@ export function uninterruptible({signal: _, ...options}: WaitOptions, clock: Clo
 
 export function reportAnswer(waitOptions: WaitOptions, wait: string, answer: Result<unknown, Failure>): void {
   if (waitOptions.signal?.aborted === true) return
+
   waitOptions.onAnswer?.(wait, answer.isErr() && answer.error.kind === 'unreachable' ? answer.error : undefined)
 }
 

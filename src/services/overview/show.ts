@@ -134,6 +134,7 @@ export class ShowGuestService extends Service {
     if (guest.type === 'lxc') return listedFileSystems(guest)
     // The agent handles one request at a time, and both need the same privilege. So ask only after its first answer.
     if (guest.lock === 'backup' || (await interfaces) === undefined) return undefined
+
     const answer = this.pve.repository(AgentRepository).query(guest, 'get-fsinfo')
     return answer.map(writableFileSystems).unwrapOr(undefined)
   }

@@ -87,6 +87,7 @@ export class PlacementFactsService extends Service {
         const targets = new Map<number, string[]>()
         for (const {target, vmids} of jobs) {
           if (target === undefined) continue
+
           for (const vmid of vmids) targets.set(vmid, [...(targets.get(vmid) ?? []), target])
         }
 
@@ -145,6 +146,7 @@ export class PlacementFactsService extends Service {
   /** Bridges of each node that responds. Not needed if no guest moves. */
   #bridges(nodes: ReadonlySet<string>, guests: readonly Guest[]): ResultAsync<Map<string, Set<string>>, Failure> {
     if (guests.length === 0) return okAsync(new Map())
+
     const reads = [...nodes].map((node) =>
       this.limit.run(node, () => this.nodes.bridges(node).map((names) => [node, new Set(names)] as const)),
     )

@@ -54,10 +54,12 @@ export class HaStrandingService extends Service {
     return this.steps(async function* () {
       const resources = yield* this.cluster.resources()
       if (resources.nodes.length === 1) return ok([])
+
       const guest = resources.guests.find((candidate) => candidate.vmid === vmid)
       if (guest === undefined) {
         return ok([prose`after guest ${vmid} is created, check its disks with: ${homelab`doctor --check ha`}`])
       }
+
       const facts = yield* this.facts(resources)
       const risk = yield* this.riskOf(guest, facts, planned)
       if (risk === undefined) return ok([])

@@ -121,6 +121,7 @@ export class ReachCheck extends Service {
       const states = size === 0 ? [] : await this.storages.list(node, types).unwrapOr([])
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined) continue
+
       const vmDisks = volumes.filter((need) => need.content === 'images')
       const vmDiskBytes = vmDisks.reduce((sum, {bytes = 0}) => sum + bytes, 0)
       const shortage =
@@ -168,6 +169,7 @@ export class ReachCheck extends Service {
   /** Names the CPU flags that a node lacks. Undefined if it has them all, or if they cannot be read (Sys.Audit). */
   async lackOfCpuLevel(node: string, level: CpuLevel | undefined): Promise<string | undefined> {
     if (level === undefined) return undefined
+
     const known = this.#cpuFlags.get(node) ?? this.nodes.cpuFlags(node).unwrapOr<string[]>([])
     this.#cpuFlags.set(node, known)
     const nodeFlags = await known
@@ -180,13 +182,17 @@ export class ReachCheck extends Service {
   private async lackOfSnippet(node: string, volume: string): Promise<string | undefined> {
     const storage = storageOf(volume)
     if (storage === undefined) return undefined
+
     const listed = await this.storages.volumes(node, storage, {content: 'snippets'}, NAMED)
     if (listed.isErr()) {
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
     }
+
     if (listed.value.some((entry) => entry.volume === volume)) return undefined
+
     const state = (await this.storages.assumed(node).unwrapOr([])).find((entry) => entry.storage === storage)
     if (state === undefined || isUnlisted(state.content, volume)) return undefined
+
     const path = `/storage/${storage}`
     const own = (await this.access.permissions(path)).unwrapOr<Record<string, unknown>>({})[path]
     const seesAll = typeof own === 'object' && own !== null && 'Datastore.Allocate' in own

@@ -50,6 +50,7 @@ export class ApplyService extends Service {
       const resources = reportsOf(survey, false)
       const refused = refusalFailure(resources)
       if (refused !== undefined) return err(refused)
+
       const restarts = settings.restart === true && checked.some(({present}) => needsRestart(present))
       return ok(
         makePlan<Diff, Applied>({
@@ -83,6 +84,7 @@ export class ApplyService extends Service {
       }
 
       if (waiting.length > 0) result = await compareAgain()
+
       const reports = [...result.comparisons.map((comparison) => reportOf(comparison)), ...result.unknown, ...others]
       const remaining = reports.filter((report) => differs(report) || report.pending !== undefined)
       const changed = execution.done.length + waiting.length > 0

@@ -154,6 +154,7 @@ export class EntryResource implements ResourceKind {
       )
       .andThen((answer) => {
         if (change.action !== 'create' || reveals === undefined) return ok(undefined)
+
         const secret = new Secret(String((answer as Values | null)?.[reveals] ?? ''))
         return context.keepSecret?.(change.id, secret) ?? ok(undefined)
       })
@@ -193,7 +194,9 @@ export class EntryResource implements ResourceKind {
     const known = Object.values(fields)
     const skipped = new Set([id, 'digest', ...(this.options.readOnly ?? []), ...Object.values(this.secrets)])
     for (const {api, flag} of known) if (flag === undefined) skipped.add(api)
+
     for (const key of Object.keys(constant)) if (!known.some(({api}) => api === key)) skipped.add(key)
+
     const parameters = this.parameters(reader)
     const entries = Object.entries(settingsFrom(row, (key) => !skipped.has(key)))
     return dictionary(Object.fromEntries(entries.map(([key, value]) => [key, parameters.stable(key, value)])))
@@ -203,6 +206,7 @@ export class EntryResource implements ResourceKind {
   protected requestFor(change: Change, reader: ClusterReader, secrets: Parameters): ResultAsync<EntryRequest, Failure> {
     const {action, id, keys, present, settings} = change
     if (action === 'create') return okAsync(this.request(reader, 'post', id, {...settings, ...secrets}, {}))
+
     const method = action === 'delete' ? 'delete' : 'put'
     return this.listed(reader, id).map((row = {}) => {
       const accepted = reader.api.parameters(
@@ -225,6 +229,7 @@ export class EntryResource implements ResourceKind {
   protected split(id: string): {name: string; place: Place} {
     const {owner} = this.options
     if (owner === undefined) return {name: id, place: {base: '', values: {}}}
+
     const slash = id.indexOf('/')
     return {name: id.slice(slash + 1), place: {base: '', values: {[owner.key]: id.slice(0, slash)}}}
   }
@@ -234,6 +239,7 @@ export class EntryResource implements ResourceKind {
     const {name, place} = this.split(id)
     const {owner} = this.options
     if (!this.isSupported(reader)) return okAsync(undefined)
+
     const find = () => this.rows(reader, place).map((rows) => rows.find((row) => this.nameOf(row) === name))
     if (owner === undefined) return find()
     // The entries of an owner that does not exist yet cannot be listed.
@@ -302,6 +308,7 @@ export class EntryResource implements ResourceKind {
 /** The parameters that remove settings: `delete`, or the default or an empty value if the method lacks that parameter. */
 export function removal(keys: readonly string[], accepted: ReturnType<ClusterReader['api']['parameters']>): Parameters {
   if (keys.length === 0) return {}
+
   const type = accepted.get('delete')?.type
   if (type === 'array' || type === 'string') return {delete: type === 'array' ? keys : keys.join(',')}
   return Object.fromEntries(keys.map((key) => [key, accepted.canonical(key, undefined)]))

@@ -58,6 +58,7 @@ export class Execution {
   async run(): Promise<Result<void, Failure>> {
     const secrets = await this.readSecrets()
     if (secrets.isErr()) return secrets
+
     for (const batch of inOrder(this.plan.changes)) {
       const run = () => new ResultAsync(this.runBatch(batch))
       const guard = batch.changes.some((change) => this.risky.has(change)) ? this.plan.guard : undefined
@@ -78,6 +79,7 @@ export class Execution {
         const secret = await (this.plan.readSecret?.(reference, desired) ??
           fail('usage', 'secrets are not available here'))
         if (secret.isErr()) return err(prefixed(`${titleOf(desired)}: ${reference.field}`, secret.error))
+
         this.#secrets.set(reference, secret.value.reveal())
       }
     }
@@ -87,9 +89,11 @@ export class Execution {
 
   private async runBatch({changes, stage}: Batch): Promise<Result<void, Failure>> {
     if (stage.run !== undefined) return stage.run(changes, this.context(), (change) => this.write(change), recheck)
+
     for (const change of changes) {
       const result = await this.write(change)
       if (result.isErr()) return result
+
       this.done.push(change)
     }
 
@@ -99,6 +103,7 @@ export class Execution {
   private write(planned: Change): ResultAsync<void, Failure> {
     const step = `${planned.action} ${titleOf(planned.present ?? planned)}`
     if (this.wait.signal?.aborted === true) return failAsync('interrupted', `interrupted before the step "${step}"`)
+
     this.wait.onStep?.({text: step})
     return writeChange(planned, () => this.context()).mapErr((cause) =>
       prefixed(titleOf(planned.present ?? planned), cause),
@@ -121,6 +126,7 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
     const context = freshContext()
     const change = yield* recheck(planned, context)
     if (change === undefined) return ok(undefined)
+
     yield* kind.write(change, context)
     if (change.action !== 'create') return ok(undefined)
 
@@ -144,13 +150,16 @@ function requireUnchanged(planned: Change, change: Change, {reader}: PlanContext
   // A nested resource is created with its owner, and may inherit settings from a template.
   const isPart = isNested(change)
   if (planned.present === undefined && (change.present === undefined || isPart)) return okAsync(undefined)
+
   const conflict = (what: string) =>
     fail('digest-changed', `${what} since the plan was made`, {hint: 'Run the command again to see the new plan'})
   return kind.comparer(reader).andThen((canonical) => {
     if (change.present === undefined) {
       return change.action === 'finish' || isPart ? ok(undefined) : conflict('it was deleted')
     }
+
     if (planned.present === undefined) return conflict('someone else has created it')
+
     const [before, now] = [stateOf(planned.present), stateOf(change.present)]
     const changed = change.keys.find((key) => canonical(key, before[key]) !== canonical(key, now[key]))
     return changed === undefined ? ok(undefined) : conflict(`${fileKeyOf(change.present, changed)} has changed`)

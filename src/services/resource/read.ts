@@ -45,6 +45,7 @@ export async function inParallel<I, T>(items: readonly I[], read: (item: I) => P
   const work = async (): Promise<void> => {
     for (const [index, item] of waiting) results[index] = await read(item)
   }
+
   await Promise.all(Array.from({length: PARALLEL_READS}, work))
   return results
 }

@@ -12,6 +12,7 @@ import {kindOf} from './stages.js'
 /** Checks that a change leaves no reference to a resource that does not exist after the run. */
 export async function assessReferences(change: Change, context: PlanContext): Promise<Assessment> {
   if (change.action === 'delete') return combined((context.described ?? []).map((other) => stillNamed(change, other)))
+
   const kind = kindOf(change)
   const earlier = new Set(change.present && kind.references?.(change.id, change.present.settings).map(keyOf))
   const added = kind.references?.(change.id, change.settings).filter((target) => !earlier.has(keyOf(target))) ?? []
@@ -19,6 +20,7 @@ export async function assessReferences(change: Change, context: PlanContext): Pr
   for (const target of added) {
     // If the target cannot be read, the server decides.
     if ((await willExist(target, context)).unwrapOr(true)) continue
+
     const hint = `Correct the name, or define the ${target.kind} in a file`
     assessments.push(problem(target, `${titleOf(target)} does not exist`, hint, target.key))
   }
@@ -29,6 +31,7 @@ export async function assessReferences(change: Change, context: PlanContext): Pr
 function stillNamed(deleted: Change, other: Desired): Assessment {
   const kind = kindOf(other)
   if (other.isAbsent || kind.references === undefined) return {}
+
   const settings = applyPatch({}, other.patch(dictionary({})))
   const reference = kind.references(other.id, settings).find((target) => isSame(target, deleted))
   if (reference === undefined) return {}
@@ -52,5 +55,6 @@ async function willExist(target: Reference, {changes, reader}: PlanContext): Pro
   if (changes.some((change) => isGuest(change) && change.action === 'create' && !/^\d+$/.test(change.id))) {
     return ok(true)
   }
+
   return guestRow(reader, target.id).map(Boolean)
 }

@@ -108,6 +108,7 @@ export function fileKeyOf(resource: Pick<Resource, 'kind' | 'settings'>, key: st
     value === undefined ? {} : toDocument(kindOf(resource), {[key]: value}),
   )
   if (field === undefined) return key
+
   const [inner] = Object.keys(asRecord(converted))
   return inner === undefined ? field : `${field}.${inner}`
 }
@@ -120,6 +121,7 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
   )
   const [first] = problems
   if (first === undefined) return undefined
+
   const lines = problems.map(({column = 1, file, key, line, message, resource}) => {
     const position = file === undefined || line === undefined ? file : `${file}:${line}:${column}`
     return [position, resource, key, message].filter((part) => part !== undefined).join(': ')
@@ -127,6 +129,7 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
   const code = problems.every((problem) => problem.code === first.code) ? first.code : 'refused'
   const details = {problems}
   if (problems.length === 1) return failure(code, lines.join(''), defined({hint: first.hint, details}))
+
   // A message cannot hold a command, so those hints follow the list.
   const hints: Prose[] = ['Nothing was changed']
   for (const [index, {hint, resource}] of problems.entries()) {

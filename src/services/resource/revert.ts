@@ -76,9 +76,11 @@ export class RevertService extends Service {
       for (const desired of goals.filter((goal) => goal.length > 0)) {
         result = await this.restore(desired, settings, () => (hasWritten = true))
       }
+
       const isWaiting = inFlight === 'last' || (inFlight === 'only' && !hasWritten)
       const goesOn = result.isOk() ? isWaiting : isOutcomeUnknown(result.error)
       if (!goesOn || poll === POLLS) return result.map(() => (hasWritten ? 'undone' : 'unchanged'))
+
       await this.clock.sleep(PAUSE_MS)
     }
   }
@@ -89,12 +91,14 @@ export class RevertService extends Service {
     return safeTry(async function* () {
       const plan = yield* engine.plan(desired, settings)
       if (plan.changes) onWrite()
+
       yield* plan.apply({deadline: awakeTime(clock) + TIMEOUT_MS})
       // An undo plan omits refused changes, so an empty plan alone does not prove that everything was restored.
       const isDone = !plan.changes && plan.preview.resources.every(({irreversible}) => irreversible === undefined)
       const {resources} = isDone ? plan.preview : yield* engine.diff(desired, {})
       const left = resources.find((report) => differs(report) || report.pending !== undefined)
       if (left === undefined) return ok(undefined)
+
       const {code = 'conflict', message = 'the old settings are not in effect'} = left.problems?.[0] ?? {}
       return fail(code, `${left.title}: ${message}`)
     })
@@ -112,6 +116,7 @@ function goalOf(recorded: Recorded): Desired {
 function accessPartOf(recorded: Recorded): Recorded[] {
   const {id, keys = [], kind, settings = {}} = recorded
   if (kind !== 'firewall' || id.startsWith('guest/')) return []
+
   const isDeleted = (key: string) => settings[key] === undefined && !['option', 'rules'].includes(splitKey(key).type)
   return [{...recorded, keys: keys.filter((key) => !isDeleted(key))}]
 }

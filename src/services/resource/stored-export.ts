@@ -56,6 +56,7 @@ export function parseExport(files: ReadonlyMap<string, string>): Result<StoredEx
       }),
     }
   }
+
   return Result.fromThrowable(read, (error) =>
     failure('check-failed', `the export is not valid: ${(error as Error).message}`),
   )()

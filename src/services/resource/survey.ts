@@ -131,6 +131,7 @@ function deletionOf(present: Resource): Comparison {
 async function assess(comparison: Comparison, context: PlanContext): Promise<Checked> {
   const {change} = comparison
   if (change === undefined) return comparison
+
   const assessed = await kindOf(change).assess(change, context)
   const own = assessed.isOk() ? assessed.value : {refusals: [{failure: assessed.error}]}
   const assessment = combined([own, await assessReferences(change, context)])
@@ -140,6 +141,7 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
   if (context.undoOf !== undefined && refusals.length > 0 && !mustWait) {
     return withoutRefused(change, comparison, assessment, context)
   }
+
   const replaced =
     change.action === 'update'
       ? change.secrets.map(({field}) => `the secret replaced by ${field} cannot be restored`)
@@ -175,6 +177,7 @@ async function withoutRefused(
   const possible = Object.fromEntries(refusals.map(({closest, key = ''}) => [key, closest ?? before[key] ?? null]))
   const reduced = await compare({...desired, patch: (settings) => ({...desired.patch(settings), ...possible})}, context)
   if (reduced.isErr()) return nothing
+
   const rest = reduced.value.change
   const assessment =
     rest === undefined

@@ -72,8 +72,10 @@ export class BootService extends Service {
       const answer = await askInit(execute)
       return answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING ? undefined : true
     }
+
     const deadline = awakeTime(clock) + Math.min(limitMs, SETTLE_MS)
     if (type === 'qemu') await until(hasSettled, {clock, deadline, late: () => true, pauseMs: PAUSE_MS, signal})
+
     const listed = await execute(FAILED_UNITS_IF_SYSTEMD)
     return listed.map((output) => parseFailedUnits(output)).unwrapOr(undefined)
   }
@@ -87,25 +89,30 @@ export class BootService extends Service {
 
     const probeApplication: WatchedGuest['probe'] = async () => {
       if (awakeTime(this.clock) - startedAt < Math.min(ENTRY_POINT_MS, limitMs)) return undefined
+
       const status = await this.guests.status(guest).unwrapOr(undefined)
       return status === 'running' ? ok('the entry point keeps running') : undefined
     }
+
     const probeInit: WatchedGuest['probe'] = async () => {
       const answer = await askInit(execute)
       obstacle = answer.isErr() ? answer.error : undefined
       isInitBusy = answer.isErr() && answer.error.kind === 'timeout'
       wasAsked = answer.isOk() || isInitBusy
       if (answer.isErr()) return answer.error.kind === 'not-supported' ? err(answer.error) : undefined
+
       const {detail, state} = parseInitState(answer.value)
       // The raw answer only helps to explain a failure. After a boot, a harmless `degraded` would look like one.
       initState = state === 'booted' ? '' : answer.value
       if (state === 'booted') return ok(detail)
       if (state === 'failed') return fail('check-failed', detail)
+
       isInitBusy = state === 'starting'
       obstacle = {message: detail}
       const isHopeless = state === 'unknown' && awakeTime(this.clock) - startedAt >= UNKNOWN_INIT_MS
       return isHopeless ? noEvidence(guest, UNKNOWN_INIT_MS, obstacle) : undefined
     }
+
     const watched: WatchedGuest = {
       probe: isApplication === true ? probeApplication : probeInit,
       hasStopped: () => this.hasStopped(guest),
@@ -131,6 +138,7 @@ export class BootService extends Service {
       probe: async () => {
         const answer = await this.pve.service(AgentService).ping(guest)
         if (answer.isOk()) return ok('guest agent answers')
+
         wasAsked =
           !ENVIRONMENT_FAILURES.has(answer.error.kind) || answer.error.details?.reason === 'agent-not-answering'
         if (answer.error.kind === 'permission') obstacle = answer.error
@@ -186,6 +194,7 @@ export class BootService extends Service {
     const waitOptions = {deadline: awakeTime(this.clock) + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
     if (ended.isOk()) return ended.value.changed ? this.confirmShutdown(vm) : err({message: 'the VM stopped by itself'})
+
     const wasIgnored = String(ended.error.details?.exitStatus).includes('powerdown failed')
     return wasIgnored ? ok('ignored') : err({message: `cannot press the power button: ${ended.error.message}`})
   }
@@ -194,6 +203,7 @@ export class BootService extends Service {
   private async confirmShutdown({node, vmid}: Guest): Promise<Result<'obeyed', Obstacle>> {
     const tasks = await this.pve.repository(TaskRepository).list(node, {vmid})
     if (tasks.isErr()) return err(tasks.error)
+
     // Earlier test guests had this VMID too.
     const started = tasks.value.find(({type}) => type === 'qmstart' || type === 'qmrestore')?.startedAt ?? ''
     const wasStopped = tasks.value.some(({startedAt, type}) => type === 'qmstop' && startedAt > started)
@@ -211,6 +221,7 @@ async function askInit(execute: BootOptions['execute']): Promise<Result<string, 
   if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING) {
     ignoreFailure(await execute(SKIP_NETWORK_WAIT), 'this only shortens the boot')
   }
+
   return answer
 }
 

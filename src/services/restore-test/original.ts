@@ -13,6 +13,7 @@ export async function pingOriginal(
   node: string | undefined,
 ): Promise<boolean | undefined> {
   if (node === undefined || original.type !== 'qemu') return undefined
+
   const guest: Guest = {...original, node, status: 'running', template: false, tags: []}
   const ping = await pve.service(AgentService).ping(guest)
   if (ping.isOk()) return true

@@ -24,6 +24,7 @@ export function applyPendingTags(pve: Pve, guest: Guest): ResultAsync<Guest, Fai
   return safeTry(async function* () {
     const notes = String((yield* pve.repository(GuestRepository).config(guest))['description'] ?? '')
     if (!notes.startsWith(PREFIX)) return ok(guest)
+
     const tags = notes.slice(PREFIX.length).trim()
     const changes = {tags, delete: 'description'}
     yield* pve.repository(ConfigRepository).change(guest, `tag ${guestLabel(guest)}`, changes, {inTask: false})

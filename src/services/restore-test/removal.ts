@@ -29,12 +29,14 @@ export class TestGuestRemoval extends Service {
     return safeTry(async function* () {
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
+
       const tags = parseTags(String(read.value['tags'] ?? ''))
       if (guest.tags.some((tag) => !tags.includes(tag))) return ok(undefined)
 
       // A backup has no unused disks, but a restore adds every other disk with the VMID as one.
       const unused = volumesToDelete(guest, read.value).filter(({key}) => key?.startsWith('unused'))
       if (unused.length === 0) return ok(yield* destroy())
+
       const volumes = unused.map(({volume}) => volume).join(', ')
       return fail('refused', `that would also delete ${volumes}, which the restore did not make`, {
         hint: prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} --force`}`,
@@ -56,6 +58,7 @@ export class TestGuestRemoval extends Service {
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
       // A restore writes the disks and the tags into the configuration together, at its end.
       if (Object.keys(read.value).some((key) => isDiskKey(type, key))) return ok(false)
+
       const creations = (yield* taskList.list(node, {vmid})).filter(isCreationTask)
       if (creations[0]?.upid !== upid || creations.some(({state}) => state === 'running')) return ok(false)
 

@@ -96,6 +96,7 @@ export class TestGuests extends Service {
       const run = testRunOf(tags)
       return this.isInRange(vmid) && run !== undefined && isOurs(run)
     }
+
     return this.finishRestores()
       .andThen(() => this.cluster.current({}))
       .map(({guests}) => Promise.all(guests.map((guest) => this.withPendingTags(guest).unwrapOr(guest))))
@@ -133,6 +134,7 @@ export class TestGuests extends Service {
     const {bandwidthKib, memoryCeiling, pool, storage, vmids} = this.settings
     const read = await this.savedConfig(volume, places)
     if (read.isErr()) return err(read.error)
+
     const saved = read.value
     if (saved['template'] === '1') return fail('not-supported', 'a template cannot be started')
 
@@ -187,6 +189,7 @@ export class TestGuests extends Service {
         if (details.leftBehind === true && upid !== undefined && !isVmidTaken(done.error)) {
           await this.deleteRemains({type, vmid: Number(details.vmid), node: String(details.node)}, upid)
         }
+
         return err(isVmidForbidden(done.error) ? withRangeHint(done.error, vmids) : done.error)
       }
 
@@ -206,6 +209,7 @@ export class TestGuests extends Service {
 
       return tagged
     }
+
     const lacks = new Set([
       ...removed.filter((key) => key !== 'hookscript' && saved[key] !== 'spice'),
       ...excludedDisks(type, saved).map(({key}) => key),

@@ -87,6 +87,7 @@ export class AgentService extends Service {
    */
   exec(vm: Guest, request: CommandRequest, waitOptions: WaitOptions): ResultAsync<CommandEnd, Failure> {
     if ((request.input?.length ?? 0) > MAX_INPUT_BYTES) return errAsync(tooMuchInput())
+
     const input = request.input === undefined || request.input.length === 0 ? undefined : byteText(request.input)
     return this.releases
       .release()
@@ -118,6 +119,7 @@ export class AgentService extends Service {
     waitOptions: WaitOptions,
   ): Promise<Result<never, Failure>> {
     if (program === SHELL) return err(failed)
+
     const script = namedScript('find-program', 'command -v "$0" > /dev/null')
     const lookup = await this.exec(vm, {command: [SHELL, '-c', script, program]}, waitOptions)
     return err(lookup.isOk() && lookup.value.exitCode !== 0 ? noSuchProgram(vm, program) : failed)
@@ -130,6 +132,7 @@ export class AgentService extends Service {
       await this.clock.sleep(delay, waitOptions.signal)
       const waitFailure = checkDeadline(waitOptions, this.clock, `process ${pid} in ${guestLabel(vm)}`)
       if (waitFailure !== undefined) return err(goesOn(waitFailure, vm, pid))
+
       const state = await this.on(vm, (now) => this.agent.state(now, pid))
       reportAnswer(waitOptions, `${vm.vmid}:${pid}`, state)
       if (state.isOk()) {
@@ -161,6 +164,7 @@ function noSuchProgram({node, vmid, ...vm}: Guest, program: string): Failure {
 /** Explains why the shell itself could not be started. */
 function withShellHint(failed: Failure, vm: Guest): Failure {
   if (failed.kind !== 'command-not-found' && !isResponseAborted(failed)) return failed
+
   const onWindows = homelab`proxmox vm exec ${vm.name ?? vm.vmid} -- cmd.exe /c COMMAND`
   return {
     ...failed,

@@ -42,6 +42,7 @@ export class ConsoleTail {
       write: (bytes) => {
         let text = this.text + Buffer.from(bytes).toString('latin1')
         if (lastLine !== undefined && text.includes(lastLine)) text = text.slice(0, text.indexOf(lastLine)) + lastLine
+
         this.text = text.slice(-CONSOLE_LENGTH)
         this.lastOutputAt = awakeTime(pve.clock)
         return undefined
@@ -51,6 +52,7 @@ export class ConsoleTail {
     const markEnded = (): void => {
       this.hasEnded = true
     }
+
     this.session = consoles
       .openGuest(vm)
       .andThen((waiting) => consoles.attach(waiting, streams, request))

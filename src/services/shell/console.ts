@@ -83,11 +83,13 @@ export class ConsoleService extends Service {
           ),
         )
       }
+
       if (node.status === 'offline') {
         return failAsync('node-offline', `node ${name} is offline`, {
           hint: prose`To list the nodes: ${homelab`proxmox node list`}`,
         })
       }
+
       return this.consoles.openNode(name)
     })
   }
@@ -112,18 +114,21 @@ export class ConsoleService extends Service {
       await beginning
       shownAt = this.clock.now()
       if (request.awaitsShell) prompt.read(bytes)
+
       await streams.write(bytes)
     }
 
     const joined = await this.consoles.join(waiting, {onOutput, signal: request.signal})
     if (joined.isErr()) return err(joined.error)
     if (joined.value === undefined) return err(await this.loginRejected(waiting))
+
     const terminal = joined.value
     const end = streams.begin()
     begun()
     try {
       const shell = request.awaitsShell ? await prompt.shell(waiting.what, terminal, request.signal) : ok()
       if (shell.isErr()) return err(shell.error)
+
       const how = await this.forwardInput(terminal, streams, request, () => shownAt)
       if (how === 'interrupted') return fail('interrupted', `left ${waiting.what}`)
       if (how === 'detached' || how === 'input-ended') return ok(how)
@@ -152,6 +157,7 @@ export class ConsoleService extends Service {
     const left = new Promise<'detached' | 'input-ended' | 'interrupted'>((resolve) => {
       const interrupt = (): void => resolve('interrupted')
       if (signal.aborted) interrupt()
+
       signal.addEventListener('abort', interrupt)
       undo.push(
         () => signal.removeEventListener('abort', interrupt),
@@ -183,6 +189,7 @@ export class ConsoleService extends Service {
     for (;;) {
       const left = Math.max(since, shownAt()) + lingerMs - this.clock.now()
       if (left <= 0 || signal.aborted) return
+
       await this.clock.sleep(left, signal)
     }
   }
@@ -198,14 +205,17 @@ export class ConsoleService extends Service {
     })
     const read = readUpid(upid)
     if (how === 'lost' || read.isErr()) return err(lost)
+
     const poll = async (): Promise<Result<ConsoleEnd, Failure> | undefined> => {
       const status = await this.taskList.status(read.value)
       if (status.isErr()) return err(lost)
       if (status.value.running) return undefined
+
       const exitStatus = status.value.exitStatus ?? ''
       if (parseOutcome(exitStatus) !== 'failed') return ok('closed')
       return fail('task-failed', `${what} was ended: ${exitStatus}`, {...seeLog(upid), upid})
     }
+
     const deadline = awakeTime(this.clock) + TASK_END_MS
     return until(poll, {clock: this.clock, deadline, late: () => err(lost), pauseMs: TASK_POLL_MS})
   }
@@ -227,6 +237,7 @@ export class ConsoleService extends Service {
     return this.guests.config(vm, {current: true}).andThen((config) => {
       const found = serialPortIn(config, requested)
       if (found !== undefined) return okAsync<Serial, Failure>({name: found})
+
       const desired = requested ?? 'serial0'
       if (config[desired] !== undefined) return okAsync<Serial, Failure>({refusal: wrongSerial(vm, desired)})
       return this.guests.config(vm).map((next): Serial => ({

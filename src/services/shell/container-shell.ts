@@ -73,12 +73,14 @@ export class ContainerShellService extends Service {
         hint: 'If there is a reverse proxy in front of Proxmox VE, let it pass WebSocket connections',
       })
     }
+
     if (end.signal.aborted) {
       const problem = dialogue.hasAnswered ? `the command in ${what} did not end` : `no shell answered in ${what}`
       return fail('timeout', `${problem} within ${Math.ceil(timeoutMs / 1000)} s`)
     }
 
     if (session.isOk()) return fail('unreachable', `${what} closed before the command ended`)
+
     const {error} = session
     return err(error.details?.reason === 'ticket-refused' ? {...error, kind: 'not-supported'} : error)
   }
@@ -109,6 +111,7 @@ function streamsFor(dialogue: TypedScript, connection: {isOpen: boolean}, onResu
       return () => {
         clearInterval(timer)
         if (dialogue.hasAnswered && !dialogue.result) type(CTRL_C)
+
         type = nothing
       }
     },

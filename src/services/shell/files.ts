@@ -44,6 +44,7 @@ export class GuestFileService extends Service {
    */
   push(vm: Guest, path: string, content: Uint8Array, waitOptions: WaitOptions): ResultAsync<PushedFile, Failure> {
     if (content.length > MAX_PUSH_BYTES) return errAsync(tooLarge(vm, `the content for ${path}`))
+
     const sha256 = createHash('sha256').update(content).digest('hex')
     const bytes = content.length
     // Proxmox VE mangles paths with special characters in `file-write` requests, but not in shell commands.
@@ -91,6 +92,7 @@ export class GuestFileService extends Service {
     const part = `${path}.homelab-${this.clock.now().toString(36)}${this.clock.random().toString(36).slice(2, 8)}`
     const begun = await this.shell(vm, CHECK, [part], waitOptions)
     if (begun.isErr()) return begun.map(() => {})
+
     for (let at = 0; at < content.length; at += PIECE_BYTES) {
       const piece = new TextEncoder().encode(base64(content.subarray(at, at + PIECE_BYTES)))
       waitOptions.onStep?.({text: `copying to ${guestLabel(vm)}`, fraction: at / content.length})

@@ -28,6 +28,7 @@ export class JumpHostService extends Service {
     const status = settings.hosts && (await this.cluster.status().unwrapOr(undefined))
     const host = configuredHost(settings, status?.answering ?? '') ?? this.loginAddress().host
     if (!isPlainHost(host)) return unusable('the address', host)
+
     const isWindows = platform === 'win32'
     for (const field of ['user', 'identityFile'] as const) {
       const value = settings[field] ?? ''

@@ -30,6 +30,7 @@ export class PromptWatch {
     const firstPrompt = (limit: AbortSignal) =>
       new Promise<string | undefined>((resolve) => {
         if (limit.aborted) resolve(undefined)
+
         limit.addEventListener('abort', () => resolve(undefined))
         void this.prompt.then(resolve)
         void terminal.closed.then(() => resolve(undefined))
@@ -41,6 +42,7 @@ export class PromptWatch {
         hint: 'To see why, open it in a terminal without --stdin',
       })
     }
+
     if (!LOGIN_PROMPT.test(prompt)) return ok()
     return fail('permission', `${what} asks for a login, so the input was not sent`, {
       hint: prose`Only root@pam with its password gets a shell at once. Add such a context, and select it with -c: ${homelab`auth login URL --user root@pam --name password --no-create-token`}`,

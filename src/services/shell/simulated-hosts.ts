@@ -19,12 +19,14 @@ export class SimulatedHostsService extends Service implements SimulatedHosts {
     if (reply.isOk() && 'needsInput' in reply.value) {
       const bytes = await readInput(input)
       if (bytes.isErr()) return err(bytes.error)
+
       reply = await this.simulator.exec(host, words, bytes.value.toString('base64'))
     }
 
     return reply.andThen((answer) => {
       if ('unsupported' in answer) return err(notSimulated(answer.unsupported))
       if ('needsInput' in answer) return err(notSimulated('pass input to this command'))
+
       const {exitCode, stderr, stdout} = answer
       return ok({exitCode, stdout: Buffer.from(stdout, 'base64'), stderr: Buffer.from(stderr, 'base64')})
     })
@@ -46,6 +48,7 @@ async function readInput(input: NonNullable<RemoteCommand['input']>): Promise<Re
     if (length > MAX_SIMULATED_INPUT) {
       return err(notSimulated(`send more than ${MAX_SIMULATED_INPUT / 1024} KiB to a guest`))
     }
+
     chunks.push(bytes)
   }
 

@@ -51,6 +51,7 @@ export class TypedScript {
   /** Takes output of the terminal, and returns the next line if it is time to type it. */
   receive(bytes: Uint8Array): string | undefined {
     if (this.result) return undefined
+
     this.shown += this.decoder.decode(bytes, {stream: true}).replaceAll('\r', '')
     const marker = `${this.id}:${this.confirmed}\n`
     const position = this.shown.indexOf(marker)

@@ -90,6 +90,7 @@ export class SnapshotCreateService extends Service {
 
       const ramFailure = memoryObstacle(guest, config, status)
       if (request.ram === 'required' && ramFailure !== undefined) return err(ramFailure)
+
       const ram = request.ram !== 'no' && ramFailure === undefined
       const refusal = await this.#obstacle(state, name, ram)
       if (refusal !== undefined) return err(refusal)
@@ -168,6 +169,7 @@ export class SnapshotCreateService extends Service {
     const {config, guest, set} = state
     const known = templateObstacle(guest, config) ?? nameTaken(guest, set, name) ?? lockObstacle(guest, config)
     if (known !== undefined) return known
+
     const possible = await this.#snapshots.hasFeature(guest)
     if (possible.isErr()) return possible.error
     if (!possible.value) {
@@ -184,6 +186,7 @@ export class SnapshotCreateService extends Service {
     const states = await this.#storages.listIncluding(guest.node, storage).unwrapOr([])
     const state = states.find((storageState) => storageState.storage === storage)
     if (state === undefined) return undefined
+
     const memory = (Number.parseInt(String(config['memory'] ?? '512').replace('current=', ''), 10) || 0) * MIB
     const details = {vmid: guest.vmid, node: guest.node, storage}
     const cannot = `the memory of ${guestLabel(guest)} cannot be stored on "${storage}"`

@@ -63,9 +63,11 @@ export class SnapshotDeleteService extends Service {
   checkNames(owner: string, names: readonly string[]): ResultAsync<void, Failure> {
     return this.steps(async function* () {
       if (names.length < 2) return ok()
+
       const {guests} = yield* this.cluster.current({})
       let otherGuests = names.filter((name) => findGuestsByName(guests, name).length > 0)
       if (otherGuests.length === 0) return ok()
+
       for (const guest of findGuestsByName(guests, owner)) {
         const snapshots = yield* listSnapshots(this.pve, guest)
         otherGuests = otherGuests.filter((name) => !has(snapshots, name))
@@ -157,6 +159,7 @@ export class SnapshotDeleteService extends Service {
     for (const {name} of remove) {
       const done = await retryIfLocked(() => this.#deleteOne(guest, name, force, waitOptions), isGuestLockTimeout)
       if (done.isErr()) return err(deleted.length === 0 ? done.error : withDeletedNames(done.error, deleted))
+
       deleted.push(name)
       if (done.value !== undefined) tasks.push(done.value)
     }
@@ -182,12 +185,15 @@ export class SnapshotDeleteService extends Service {
 
     const task = await this.#tasks.waitOk(sent.value, what, waitOptions)
     if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
+
     const after = await readSnapshotState(this.pve, guest)
     if (after.isErr()) return err(task.isErr() ? task.error : {...after.error, upid: sent.value})
+
     const left = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
     const lock = after.value.config['lock']
     if (task.isErr()) return err(withRemedy(guest, name, task.error, left, lock, force))
     if (left === undefined) return ok(task.value)
+
     const failed = failure('task-failed', `${what}: the task succeeded, but the snapshot still exists`, {
       upid: sent.value,
       details: {reason: 'snapshot-left'},
@@ -247,6 +253,7 @@ function withRemedy(
   if (lockName !== undefined) {
     steps.push(prose`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
   }
+
   if (left !== undefined && !forced) steps.push(prose`To remove it from the configuration anyway: ${again}`)
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {

@@ -112,9 +112,11 @@ export class SnapshotRollbackService extends Service {
         waitOptions,
       )
       if (waitOptions.detach === true) return ok({...change, upid})
+
       const task = await this.#tasks.waitOk(upid, what, waitOptions)
       if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
       if (task.isErr()) return err(await this.#afterFailure(plan, task.error))
+
       const after = await listSnapshots(this.pve, guest)
       if (after.isErr()) return err({...after.error, upid})
       if (after.value.parent !== name) {
@@ -137,6 +139,7 @@ export class SnapshotRollbackService extends Service {
   async #storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
     const read = await this.#snapshots.config(guest, target.name)
     if (read.isErr()) return read.error
+
     const disks = disksInSnapshot(guest.type, read.value)
     const needed = compact(disks.map(({storage}) => storage))
     const seen = await this.#storages
@@ -170,6 +173,7 @@ export class SnapshotRollbackService extends Service {
     for (const {name} of isLimited ? newerThan(set, target) : []) {
       const config = await this.#snapshots.config(guest, name)
       if (config.isErr()) return config.error
+
       configs.set(name, config.value)
     }
 
@@ -180,6 +184,7 @@ export class SnapshotRollbackService extends Service {
   async #afterFailure({guest, status}: Rollback, failed: Failure): Promise<Failure> {
     const now = await readSnapshotState(this.pve, guest)
     if (now.isErr()) return failed
+
     const lock = now.value.config['lock']
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
     const tool = topicOf(guest.type)
@@ -189,11 +194,13 @@ export class SnapshotRollbackService extends Service {
         prose`The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: ${homelab`proxmox ${tool} unlock ${guest.vmid}`}, then roll back again`,
       )
     }
+
     if (stopped) {
       steps.push(
         prose`The guest was stopped for the rollback. To start it: ${homelab`proxmox ${tool} start ${guest.vmid}`}`,
       )
     }
+
     if (failed.hint !== undefined) steps.push(failed.hint)
     return {
       ...failed,

@@ -259,6 +259,7 @@ export class StorageChangeService extends Service {
     if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? ''))) {
       gates.push({what: 'content "import"', since: '8.3'})
     }
+
     return gates.reduce<ResultAsync<void, Failure>>(
       (before, {since, what}) =>
         before.andThen(() => this.releases.require(what, since, 'Omit this option on this server')),
@@ -272,6 +273,7 @@ function explainEsxiLogin(failed: Failure): Failure {
   if (/incorrect user ?name or password/i.test(failed.message)) {
     return {...failed, kind: 'authentication', hint: 'Check --username and the password of the ESXi host'}
   }
+
   if (!/verify certificate|certificate.verify.failed/i.test(failed.message)) return failed
   return {
     ...failed,
@@ -325,6 +327,7 @@ function possibleChange(
   if (twice !== undefined) return fail('usage', `cannot set and delete ${twice} at once`, {details: {field: twice}})
   // Leave the validation of unknown storage types to the server.
   if (known === undefined) return ok(values)
+
   const options = [...known.changeable, 'bwlimit', 'content', 'nodes'].sort()
   const suitable = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]
   for (const option of [...Object.keys(values), ...remove]) {

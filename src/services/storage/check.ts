@@ -59,9 +59,11 @@ export class StorageCheck extends Service {
   async reservationShortage(state: StorageState, node: string, bytes: number): Promise<Failure | undefined> {
     const full = insufficientSpace(state, node, bytes)
     if (full === undefined || !state.active || !['zfs', 'zfspool'].includes(state.type)) return undefined
+
     const definitions = await this.pve.repository(StorageRepository).list().unwrapOr([])
     const definition = definitions.find(({storage}) => storage === state.storage)
     if (definition === undefined || Number(definition.options['sparse']) === 1) return undefined
+
     const hint =
       'ZFS without the option "sparse" reserves the full size. Use a smaller disk, free up space, or choose another storage'
     return {...full, hint}
@@ -198,6 +200,7 @@ export function insufficientSpace(
 /** Warns if new disks can grow by more bytes than a thin storage has free. */
 export function overcommitWarning({freeBytes, storage}: StorageState, node: string, bytes: number): string | undefined {
   if (freeBytes === undefined || bytes <= freeBytes) return undefined
+
   const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the disk can grow by ${formatSize(bytes)}`
   return `${shortage}. If the storage fills up, all guests on it stop working`
 }

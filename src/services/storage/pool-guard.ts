@@ -71,6 +71,7 @@ export class PoolGuard extends Service {
   ) {
     super(pve)
     if (writes.volumes === 'unknown') return
+
     for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
       const maxBytes = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
       this.#pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
@@ -95,6 +96,7 @@ export class PoolGuard extends Service {
       const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
         whileRunning: async () => {
           if (this.clock.now() >= this.#nextReadMs) await this.#read()
+
           await this.#chooseReserves()
           await this.#stopIfNeeded(upid)
           return Math.max(0, this.#nextReadMs - this.clock.now())
@@ -103,6 +105,7 @@ export class PoolGuard extends Service {
       const failed = ended.isErr() ? ended.error : undefined
       if (failed !== undefined && !hasTaskEnded(failed)) {
         if (this.writes.isStoppedByCaller === true || !this.#warnUnwatched()) return err(failed)
+
         // Waiting again would report OK for a task that fills the pool.
         const hint = prose`The task is still running. To stop it: ${homelab`proxmox task stop ${upid}`}`
         const details: FailureDetails = {...failed.details, unwatched: true}
@@ -125,6 +128,7 @@ export class PoolGuard extends Service {
     const {node, type, volumes} = this.writes
     this.#nextReadMs = Infinity
     if (volumes !== 'unknown' && this.#pools.size === 0) return
+
     const content = type === 'qemu' ? 'images' : 'rootdir'
     const states = await this.pve.repository(NodeStorageRepository).list(node, [content]).unwrapOr([])
     for (const state of states) {
@@ -146,6 +150,7 @@ export class PoolGuard extends Service {
           `could not read the free space of ${this.#label(storage)} during the task. Check that it is not full`,
         )
       }
+
       const intervalMs = pool.isStoppable ? INTERVAL_MS.stoppable : INTERVAL_MS.other
       this.#nextReadMs = Math.min(this.#nextReadMs, now + intervalMs)
     }
@@ -169,6 +174,7 @@ export class PoolGuard extends Service {
   async #stopIfNeeded(upid: string): Promise<void> {
     const found = [...this.#pools].find(([, pool]) => pool.needsStop)
     if (found === undefined || this.#shortage !== undefined) return
+
     const [storage, {freeBytes}] = found
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) {
@@ -190,6 +196,7 @@ export class PoolGuard extends Service {
       // A task that fails in a pool that was already full could not allocate its volumes.
       const isFull = freeBytes === 0 && failed === undefined && this.writes.volumes !== 'unknown'
       if (!isFull && !hasFilled) continue
+
       const cause = `${this.#label(storage)} ran out of space`
       const others = 'Other guests on that storage may have lost writes'
       // A failed task has deleted its volumes, so the guest can still be rolled back.
@@ -212,6 +219,7 @@ export class PoolGuard extends Service {
   /** Replaces the error of a stopped task. Its log is dropped, because a cut stream reads like a damaged backup. */
   #stoppedFailure(what: string, failed: Failure): Failure {
     if (this.#shortage === undefined) return failed
+
     const {freeBytes, storage} = this.#shortage
     const {details, taskLog: _log, ...rest} = failed
     return {
@@ -236,6 +244,7 @@ export class PoolGuard extends Service {
 
   #warn(text: string, show = this.options.onWarning): void {
     if (!this.#warnings.has(text)) show?.(text)
+
     this.#warnings.add(text)
   }
 

@@ -69,6 +69,7 @@ export class StorageRemovalService extends Service {
     return this.inspect(name, {parallel, ...defined({signal})}).andThen((removal) => {
       const obstacle = obstacleOf(removal)
       if (obstacle !== undefined && !force) return errAsync(obstacle)
+
       const {unknown: _, unseen, ...known} = removal
       return okAsync(
         makePlan<RemovalPreview, RemovedStorage>({
@@ -86,6 +87,7 @@ export class StorageRemovalService extends Service {
     return ResultAsync.combine([definitions.list(), cluster.resources()] as const).andThen(([all, resources]) => {
       const named = definitionOf(name, all)
       if (named.isErr()) return errAsync<StorageRemoval, Failure>({...named.error, isDefinite: true})
+
       const definition = named.value
       const found = Promise.all([
         this.volumes(definition, resources, bounds),
@@ -145,6 +147,7 @@ export class StorageRemovalService extends Service {
     if (!definition.enabled) {
       return {volumes: [], unseen: [`storage "${definition.storage}" is disabled, so its contents cannot be listed`]}
     }
+
     const places = listableStorages([definition], resources)
     const dead = resources.nodes
       .filter(
@@ -202,6 +205,7 @@ function obstacleOf(removal: StorageRemoval): Failure | undefined {
       details: {reason: 'in-use', storage, guests, backupJobs, replicationJobs, storages},
     })
   }
+
   return unknown.length === 0
     ? undefined
     : failure('refused', `cannot check whether storage "${storage}" is used: ${unknown.join('; ')}`, {

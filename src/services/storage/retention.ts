@@ -49,6 +49,7 @@ export class RetentionService extends Service {
     return this.steps(async function* () {
       const own = retentionIn(job.options)
       if (own?.isOk() === true) return own
+
       const storages = yield* this.#definitions.list()
       const resources = yield* this.cluster.resources()
       const policies = new Map<string, Retention>()
@@ -56,6 +57,7 @@ export class RetentionService extends Service {
         const storage = yield* this.#storageOf(job, node)
         const policy = own ?? (await this.#inherited(node, storage, storages))
         if (policy.isErr()) return unknownPolicy(job, policy.error.message)
+
         policies.set(formatRetention(policy.value), policy.value)
       }
 
@@ -74,6 +76,7 @@ export class RetentionService extends Service {
   jobLosses(before: BackupJob, after: BackupJob, planned?: PlannedStorages): ResultAsync<string[], Failure> {
     return this.steps(async function* () {
       if (!differIn(JOB_KEYS, before.options, after.options)) return ok([])
+
       const storages = yield* this.#definitions.list()
       const resources = yield* this.cluster.resources(undefined, after.storage === undefined ? [] : [after.storage])
       const policyOn = async (node: string, storage: string, {options}: BackupJob, changed?: PlannedStorages) =>
@@ -84,6 +87,7 @@ export class RetentionService extends Service {
       for (const node of nodesOfJob(after, resources)) {
         const storage = await this.#storageOf(after, node).unwrapOr(UNKNOWN_STORAGE)
         if (storages.find((definition) => definition.storage === storage)?.nodes?.includes(node) === false) continue
+
         // So far, the job has deleted nothing on a storage that it did not use.
         const isMoved = storage !== (await this.#storageOf(before, node).unwrapOr(UNKNOWN_STORAGE))
         changes.push({
@@ -102,6 +106,7 @@ export class RetentionService extends Service {
         // A job leaves the backups of deleted guests alone, but a hidden guest may be in its pool.
         return !seesAllGuests && (after.vmids?.includes(vmid) ?? !after.exclude.includes(vmid))
       }
+
       return ok(await this.#losses(changes, resources, isPruned, before.nextRunAt))
     })
   }
@@ -113,6 +118,7 @@ export class RetentionService extends Service {
   storageLosses(storage: string, before: Options, after: Options): ResultAsync<string[], Failure> {
     return this.steps(async function* () {
       if (!differIn(['maxfiles', 'prune-backups'], before, after)) return ok([])
+
       const storages = yield* this.#definitions.list()
       const resources = yield* this.cluster.resources(undefined, [storage])
       const allowed = storages.find((definition) => definition.storage === storage)?.nodes
@@ -143,6 +149,7 @@ export class RetentionService extends Service {
     const warnings = new Map<string, string>()
     for (const {after, before, node, storage} of changes) {
       if (after.isOk() && keepsAll(after.value)) continue
+
       const places = resources.storages.filter((place) => place.storage === storage)
       const isShared = places.some(({shared}) => shared)
       const place = isShared ? storage : `${storage} of ${node}`
@@ -196,6 +203,7 @@ export class RetentionService extends Service {
   ): Promise<Result<Retention, Failure>> {
     const options = planned?.get(storage) ?? storages.find((definition) => definition.storage === storage)?.options
     if (options === undefined) return fail('not-found', `storage "${storage}" not found or not accessible`)
+
     const own = retentionIn(options)
     if (own !== undefined) return own
 
@@ -208,6 +216,7 @@ export class RetentionService extends Service {
         retentionIn(other.options) === undefined,
     )
     if (plain === undefined) return fail('refused', `the API does not show /etc/vzdump.conf of node ${node}`)
+
     const defaults = await this.#backups.defaults(node, plain.storage)
     return defaults.andThen(({keep}) => retentionIn({'prune-backups': keep}) ?? ok(KEEP_ALL))
   }
@@ -231,6 +240,7 @@ function differIn(keys: readonly string[], before: Options, after: Options): boo
 function lossWarning(lost: readonly PruneEntry[]): string[] {
   const [oldest] = lost.toSorted((a, b) => a.time - b.time)
   if (oldest === undefined) return []
+
   const storages = [...new Set(lost.map(({volume}) => volume.split(':')[0]))].join(' and ')
   const date = formatDate(oldest.time * 1000)
   return [

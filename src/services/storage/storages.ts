@@ -121,6 +121,7 @@ export class StorageService extends Service {
     const members = nodes.map(({node}) => node)
     const targets = nodesOf(definition, members)
     if (!definition.enabled) return targets.map((node) => ({node, state: 'disabled'}))
+
     const online = new Set(nodes.filter(({status}) => status !== 'offline').map(({node}) => node))
     const done = await fanOut(
       targets,
@@ -204,10 +205,12 @@ export class StorageService extends Service {
     return listed.andThen((states) => {
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined || !state.enabled) return okAsync<StorageOnNode, Failure>({node, state: 'disabled'})
+
       const {active, freeBytes, isAssumed, totalBytes, usedBytes} = state
       if (isAssumed) {
         return nodeStorages.volumes(node, storage, {}, NAMED).map((): StorageOnNode => ({node, state: 'active'}))
       }
+
       // An inactive storage only reports zeros.
       if (!active) return this.whyInactive(storage, node)
       return okAsync<StorageOnNode, Failure>({
@@ -343,6 +346,7 @@ function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; 
   ) {
     return {}
   }
+
   return {
     totalBytes: rows.reduce((sum, {totalBytes = 0}) => sum + totalBytes, 0),
     usedBytes: rows.reduce((sum, {usedBytes = 0}) => sum + usedBytes, 0),

@@ -172,6 +172,7 @@ function guestUsages(listed: readonly Listed[], guests: readonly Guest[]): Guest
   for (const {storage, volumes = []} of listed) {
     for (const volume of volumes) {
       if (volume.vmid === undefined) continue
+
       const list = owned.get(volume.vmid)
       if (list === undefined) owned.set(volume.vmid, [{storage, volume}])
       else list.push({storage, volume})

@@ -122,11 +122,14 @@ export function findCauses(
   const id = /^[1-9]\d{2,8}$/.test(task.id ?? '') ? Number(task.id) : undefined
   const exit = task.state === 'failed' ? classifyTaskExit(task.exitStatus ?? '') : undefined
   if (exit !== undefined && !GENERIC_REASONS.has(exit.details.reason)) add(exit, id ?? exit.details.vmid)
+
   const vague: (() => void)[] = []
   for (const {line, level, text} of lines) {
     if (level === 'info' || text.startsWith('TASK ERROR: ')) continue
+
     const meaning = classifyError(text)
     if (meaning === undefined) continue
+
     const notify = (): void => add(meaning, guestOfLine(text) ?? meaning.details.vmid ?? id, line)
     if (GENERIC_REASONS.has(meaning.details.reason)) vague.push(notify)
     else notify()
@@ -143,6 +146,7 @@ export function findCauses(
 export function guestAt(guests: readonly Guest[], vmid: number): AffectedGuest | undefined {
   const guest = guests.find((candidate) => candidate.vmid === vmid)
   if (guest === undefined) return undefined
+
   const {lock, status} = guest
   return {...guestOnNode(guest), status, ...(lock !== undefined && {lock})}
 }

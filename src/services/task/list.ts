@@ -144,6 +144,7 @@ export class TaskListService extends Service {
 
     const [failed] = failures
     if (failed !== undefined && missing.length === nodes.length) return err(failed)
+
     const states = new Set<TaskState>(query.states)
     return ok({
       tasks: [...found.values()]
@@ -165,10 +166,12 @@ export class TaskListService extends Service {
     const {vmid, type, user, since, until, limit} = query
     const filter: TaskFilter = {limit, ...defined({vmid, type, user, since, until})}
     if (states.length === 0) return this.taskList.list(node, {...filter, source: 'all'})
+
     const endings = states.flatMap((state) => (state === 'running' ? [] : ENDINGS[state]))
     // Read the running tasks first, so that a task that ends between the two requests is not missed.
     const running = states.includes('running') ? await this.taskList.list(node, {...filter, source: 'active'}) : ok([])
     if (running.isErr() || endings.length === 0) return running
+
     const ended = await this.taskList.list(node, {...filter, source: 'archive', endings})
     return ended.map((tasks) => [...tasks, ...running.value])
   }

@@ -108,6 +108,7 @@ export class TaskService extends Service {
     return this.steps(async function* () {
       const report = yield* this.wait(upidText, what, waitOptions, observer)
       if (report.outcome !== 'failed') return ok(report)
+
       const lines = await this.log(report.upid).unwrapOr([])
       const {taskFailure} = await import('./causes.js')
       return err(taskFailure(what, report, lines))
@@ -145,6 +146,7 @@ export class TaskService extends Service {
       }
 
       if (status.isOk() && !status.value.running) return
+
       await this.clock.sleep(this.pauseMs(waitOptions, attempt, started), waitOptions.signal)
       const waitFailure = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)
       if (waitFailure !== undefined) {
@@ -290,6 +292,7 @@ function latestProgress(text: string, lines: readonly string[]): Step | undefine
   for (const line of lines.toReversed()) {
     const fraction = progressInLog(line)
     if (fraction !== undefined) return {text, fraction}
+
     const bytes = copiedBytesInLog(line)
     if (bytes !== undefined) return {text, detail: `${formatSize(bytes)} copied`}
   }

@@ -26,6 +26,7 @@ export interface TemplateBoot {
 /** The first boot of a new template; undefined if the image needs none. */
 export function firstBootOf(image: CloudImage, boot: TemplateBoot | undefined): FirstBoot | undefined {
   if (boot === undefined) return undefined
+
   const {agentTimeoutMs, userData} = boot
   const needsAgent = image.osType === 'l26' && image.hasAgent !== true
   return needsAgent || userData !== undefined

@@ -109,9 +109,11 @@ export class TemplateBuildService extends Service {
           hint: 'Omit --vmid, or name one node',
         })
       }
+
       const kept = keptTemplates(request, requested, resources)
       const targets = requested?.filter(({serves}) => !kept.some(({node}) => serves.includes(node)))
       if (kept.length > 0 && (targets ?? []).length === 0) return ok({templates: [], warnings: []})
+
       const builds = await unfinishedBuilds(pve, name, builder, resources.guests)
       yield* checkNoActiveBuild(builds, targets)
       const guests = resources.guests.filter((guest) => !builds.some(({vm}) => vm === guest))
@@ -121,6 +123,7 @@ export class TemplateBuildService extends Service {
       if (request.keepExisting === true) {
         yield* checkNotNameless({name, type: 'qemu', vmid: request.vmid}, rivals, 'add --vmid or omit --if-not-exists')
       }
+
       yield* await pve.service(TakenCheck).addresses(staticAddresses(boot?.network.cloudInit ?? {}), resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
       const templates = yield* await placeAll(request, checksum, targets, resources)
@@ -135,6 +138,7 @@ export class TemplateBuildService extends Service {
     const {cluster} = this
     return safeTry(async function* () {
       if (keepExisting !== true) return ok([])
+
       const resources = yield* cluster.current({})
       const targets = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
       return ok(keptTemplates(request, targets, resources))
@@ -207,6 +211,7 @@ export class TemplateBuildService extends Service {
       const place = spot && {node: spot.node, conflicts: (other: Guest) => spot.serves.includes(other.node)}
       const placed = await this.maker.prepare({...order, ...place})
       if (placed.isErr()) return err(placed.error)
+
       const {storage, vm} = placed.value
       // Placement only warns if the build needs no boot, but the clones could not start either.
       const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
@@ -244,6 +249,7 @@ function keptTemplates(
   {guests}: ClusterResources,
 ): Guest[] {
   if (keepExisting !== true) return []
+
   const templates = guests
     .filter((guest) => guest.template && guest.type === 'qemu' && guest.name === name)
     .filter((guest) => vmid === undefined || guest.vmid === vmid)

@@ -17,6 +17,7 @@ export class PublishedChecksums extends Service {
    */
   async of({checksum, name, url}: CloudImage, signal?: AbortSignal): Promise<Result<Checksum, Failure>> {
     if (checksum.kind === 'value') return ok(checksum.checksum)
+
     const list = checksum.url
     const fetched = this.#lists.get(list) ?? this.download(list, signal)
     this.#lists.set(list, fetched)

@@ -67,16 +67,20 @@ export class TemplateService extends Service {
     const convert = () => followingMigration(cluster, guest, (located) => guests.convertToTemplate(located))
     const sent = await startTask(this.pve, {...task, known}, convert, waitOptions)
     if (sent.isErr()) return err(sent.error)
+
     // For a container the server returns no UPID, although a task runs.
     const upid = sent.value ?? (await findLostTask(this.pve, {...task, known}, this.clock.now(), waitOptions.signal))
     if (waitOptions.detach === true) {
       return ok({...guestChange(guest, guest.status, true), ...(upid !== undefined && {upid})})
     }
+
     if (upid === undefined) {
       return (await this.untilTemplate(guest, what, waitOptions)).map(() => guestChange(guest, 'template', true))
     }
+
     const ended = await tasks.waitOk(upid, what, waitOptions)
     if (ended.isErr()) return err(ended.error)
+
     const reached = await this.untilTemplate(guest, what, waitOptions)
     return reached.map(() => ({...guestChange(guest, 'template', true), task: ended.value}))
   }

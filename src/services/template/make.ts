@@ -183,6 +183,7 @@ export class TemplateMaker extends Service {
       const ownsImage =
         (vm.source.kind === 'image' && vm.source.downloaded === true) || abandoned.some((lease) => lease.ownsImage)
       if (ownsImage) downloaded.push(vm)
+
       const leftMs = options.deadline - awakeTime(clock)
       const expiresMs = Math.round(pve.serverClock.now() + leftMs + LEASE_MARGIN_MS)
       const marker = {template: [], devices: [], build: {builder: builder.id, expiresMs, ownsImage}}
@@ -193,6 +194,7 @@ export class TemplateMaker extends Service {
       const isRival = (other: Guest): boolean => other.vmid !== fresh.vmid && conflicts(other)
       const removed = await removeAbandonedBuilds(pve, {builder, conflicts: isRival, name}, options)
       if (removed.isErr()) options.onWarning?.(removed.error.message)
+
       const claimed = await pve.service(NameClaim).settle(fresh, options, {conflicts})
       if (claimed.isErr()) return err({...claimed.error, hint: prose`See: ${homelab`proxmox template list`}`})
 
@@ -275,11 +277,13 @@ export class TemplateMaker extends Service {
     const {guests, storages} = this
     const read = await guests.config(vm)
     if (read.isErr()) return err(read.error)
+
     const config: Config = read.value
     const disk = bootDisk(config)
     const volume = disk === undefined ? undefined : parsePropertyString(String(config[disk])).get('')
     const listed = await storages.volumes(vm.node, storage, {vmid: vm.vmid}, NAMED)
     if (listed.isErr()) return err(listed.error)
+
     const wrong = [
       ...(String(config['template'] ?? '0') === '1' ? [] : ['it is not a template']),
       ...(cloudInitDrive(config) === undefined ? ['it has no cloud-init drive'] : []),

@@ -47,12 +47,14 @@ export function confirmMissing(
     const {guests} = yield* pve.repository(Inventory).current({})
     const namesakes = guests.filter((guest) => guest.name === name && !(guest.template && guest.type === 'qemu'))
     if (namesakes.length > (await unfinishedBuilds(pve, name, builder, guests)).length) return err(notFound)
+
     const unsure = (reason: string): Failure => ({
       ...notFound,
       hint: prose`${reason}. To build it anyway: ${homelab`proxmox template build ${name}`}`,
     })
     const offline = namelessHint(guests, 'qemu')
     if (offline !== undefined) return err(unsure(`It may be on an offline node. ${offline}`))
+
     const hidden = unsure('It may be hidden from this login, which lacks VM.Audit on /vms')
     const confirmed = pve.service(Visibility).confirmAbsence(notFound, 'guests')
     return confirmed.mapErr((failed) => (failed.kind === 'permission' ? hidden : failed))
@@ -68,13 +70,17 @@ export function waitForOtherBuild(
   const poll = async (): Promise<Result<boolean, Failure> | undefined> => {
     const current = await pve.repository(Inventory).current({type: 'qemu'})
     if (current.isErr()) return err(current.error)
+
     const namesakes = current.value.guests.filter((guest) => guest.name === name && guest.type === 'qemu')
     if (namesakes.some(({template}) => template)) return ok(true)
+
     const active = (await unfinishedBuilds(pve, name, builder, namesakes)).find(({isAbandoned}) => !isAbandoned)
     if (active === undefined) return ok(false)
+
     options.onStep?.({text: `waiting for another command to build ${guestLabel(active.vm)}`})
     return undefined
   }
+
   return new ResultAsync(until(poll, pollingOptions(options, pve.clock, BUILD_POLL_MS, `another build of ${name}`)))
 }
 

@@ -161,10 +161,12 @@ export class TemplateRefreshService extends Service {
     const {config, guest, provenance} = judged
     const made = await this.maker.make(placed, options)
     if (made.isErr()) return err(made.error)
+
     const old = {guest, provenance, notes: String(config['description'] ?? '')}
     const replaced = await this.replacement.replace(old, made.value, keepOld, options)
     return replaced.map(({warnings: kept, ...previous}) => {
       for (const text of kept) options.onWarning?.(prose`${guest.name} on ${guest.node}: ${text}`)
+
       const {builtAt, image, node, steps, task, vmid, warnings = []} = made.value
       const all = [...checksumWarnings(judged.image), ...warnings, ...kept]
       return {
@@ -212,8 +214,10 @@ export class TemplateRefreshService extends Service {
     const {config, guest, provenance} = built
     const image = imageNamed(catalog, provenance.image)
     if (image.isErr()) return err(image.error)
+
     const checksum = await this.checksums.of(image.value, signal)
     if (checksum.isErr()) return err(checksum.error)
+
     const [builtAt, now] = [Date.parse(provenance.builtAt), this.pve.serverClock.now()]
     // A build date in the future comes from a wrong clock, so the template may have any age.
     const isOld = olderThanMs !== undefined && (isInFuture(builtAt, now) || now - builtAt >= olderThanMs)
@@ -253,6 +257,7 @@ export class TemplateRefreshService extends Service {
 function choose(guests: readonly Guest[], names: readonly string[]): Result<Guest[], Failure> {
   const templates = guests.filter(({template, type}) => template && type === 'qemu')
   if (names.length === 0) return ok(templates)
+
   const chosen = new Map<number, Guest>()
   for (const name of names) {
     const called = findGuestsByName(templates, name)
@@ -277,6 +282,7 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
   if (provenance?.vmid === vmid && provenance.replacedAt === undefined && name !== undefined) {
     return ok({guest: {...guest, name}, config, provenance})
   }
+
   const why = whyNotRebuildable(provenance)
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
     hint: prose`Build a new template: ${homelab`proxmox template build IMAGE --name NAME`}`,

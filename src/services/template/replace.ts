@@ -51,14 +51,18 @@ export class TemplateReplacement extends Service {
     const listed = await this.cluster.current({})
     const dated = listed.map(({guests}) => datedName(name, provenance.builtAt, guests))
     if (dated.isErr()) return err(await this.undo(guest, made, dated.error, waitOptions))
+
     const replacedAt = new Date(this.clock.now()).toISOString()
     const named = await this.set({...made, type: 'qemu'}, {name}, waitOptions)
     if (named.isErr()) return err(await this.undo(guest, made, named.error, waitOptions))
+
     const description = withProvenance(notes, {...provenance, replacedAt})
     const renamed = await this.set(guest, {name: dated.value, description}, waitOptions)
     if (renamed.isErr()) return err(await this.undo(guest, made, renamed.error, waitOptions))
+
     const kept = {vmid: guest.vmid, builtAt: provenance.builtAt, deleted: false, name: dated.value}
     if (keepOld) return ok({...kept, keptBecause: 'requested with --keep-old', warnings: []})
+
     const plan = await this.deletion.plan({...guest, name: dated.value}, DELETION, await this.deletion.guestJobs())
     const warnings = plan.map((found) => found.warnings).unwrapOr([])
     const deleted = await plan.asyncAndThen((found) => found.apply(waitOptions))
@@ -83,6 +87,7 @@ export class TemplateReplacement extends Service {
     const what = `rename ${guestLabel(vm)} to ${values.name}`
     const sent = await devices.change(vm, what, values)
     if (sent.isErr() && sent.error.kind !== 'outcome-unknown') return err(sent.error)
+
     const upid = sent.unwrapOr(undefined)
     if (upid !== undefined) {
       waitOptions.onStep?.({text: what})
@@ -110,6 +115,7 @@ export class TemplateReplacement extends Service {
     const left = `the new template, VM ${vmid} on ${node} exists next to the old one, VM ${old.vmid}`
     const hint = prose`To compare them: ${homelab`proxmox template list`}; to remove one: ${homelab`proxmox vm delete ${vmid} --yes`}`
     if (isOpen) return {...cause, message: `${left}: ${cause.message}`, hint, details}
+
     const what = `removal of VM ${vmid}`
     const sent = await guests.delete({vmid, node, type: 'qemu'})
     const removed = sent.isErr() ? err(sent.error) : await tasks.waitOk(sent.value, what, waitOptions)

@@ -48,10 +48,12 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
     const done = new Set<string>()
     for (const {isShared: shared, node, storage} of nodes) {
       if (done.has(node)) continue
+
       const same = shared
         ? nodes.filter((nodeStorage) => nodeStorage.storage === storage).map((nodeStorage) => nodeStorage.node)
         : [node]
       for (const nodeName of same) done.add(nodeName)
+
       // Some of the nodes may have no storage for the image.
       const suitable = same.find((nodeName) => importStorage(nodeName, resources.storages, imageStorage).isOk())
       targets.push({node: suitable ?? node, serves: servedBy(suitable ?? node, storage, resources)})
@@ -64,6 +66,7 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
 /** The nodes that can use the disks of a template. */
 export function servedBy(node: string, storage: string, resources: ClusterResources): string[] {
   if (!isShared(node, storage, resources)) return [node]
+
   const same = resources.storages
     .filter((nodeStorage) => nodeStorage.shared && nodeStorage.storage === storage)
     .map((nodeStorage) => nodeStorage.node)
@@ -78,6 +81,7 @@ export function nameTaken(
 ): Result<void, Failure> {
   const usable = checkNewNames([name], [])
   if (usable.isErr()) return err({...usable.error, hint: 'Choose a name with a letter in it: --name NAME'})
+
   const namesakes = guests.filter((guest) => guest.name === name)
   const other = namesakes.find((guest) => !guest.template || guest.type !== 'qemu')
   if (other !== undefined) {
@@ -90,6 +94,7 @@ export function nameTaken(
   const serves = new Set(spots?.flatMap((spot) => spot.serves))
   const taken = spots === undefined ? namesakes : namesakes.filter(({node}) => serves.has(node))
   if (taken.length === 0) return ok(undefined)
+
   const free = spots?.filter((spot) => !spot.serves.some((node) => taken.some((guest) => guest.node === node))) ?? []
   return fail(
     'already-exists',

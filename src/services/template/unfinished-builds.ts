@@ -38,6 +38,7 @@ export async function unfinishedBuilds(
     const config = await pve.repository(GuestRepository).config(vm).unwrapOr(undefined)
     const lease = readOrigin(config?.['description'], vm.vmid)?.unfinished?.build
     if (lease === undefined) continue
+
     const isOver = builder.hasEnded(lease.builder) || pve.serverClock.now() > lease.expiresMs
     // The conversion continues without its client, and may have ended after the list was read.
     builds.push({vm, lease, isAbandoned: isOver && Number(config?.['template']) !== 1})

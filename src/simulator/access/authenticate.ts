@@ -25,8 +25,10 @@ const TOKEN = /^([^\s:/]+@[A-Za-z][\w.-]+)!([A-Za-z][\w.-]+)=(.*)$/
 export function authenticate(world: World, credentials: Credentials, needsCsrf: boolean): string {
   const token = TOKEN_HEADER.exec(credentials.authorization ?? '')?.[1]
   if (token !== undefined) return masked(world, () => checkToken(world, token))
+
   const ticket = cookieValue(credentials.cookie, 'PVEAuthCookie')
   if (ticket === undefined || ticket === '') throw new AuthenticationError('No ticket')
+
   const userid = masked(world, () => checkTicket(world, ticket))
   if (needsCsrf && !isCsrfToken(world.meta.authKey, userid, credentials.csrfToken ?? '', world.clock.now())) {
     throw new AuthenticationError('Permission denied - invalid csrf token')
@@ -46,6 +48,7 @@ export function userRefusal(world: World, userid: string): string | undefined {
 function checkTicket(world: World, ticket: string): string {
   const userid = ticketUser(world.meta.authKey, ticket, world.clock.now())
   if (userid === undefined) throw new AuthenticationError('permission denied - invalid PVE ticket')
+
   const refusal = userRefusal(world, userid)
   if (refusal !== undefined) throw new AuthenticationError(refusal)
   return userid
@@ -65,6 +68,7 @@ function checkToken(world: World, text: string): string {
 
   const refusal = userRefusal(world, userid)
   if (refusal !== undefined) throw new AuthenticationError(refusal)
+
   const token = world.store.of('tokens').get(`${userid}!${tokenid}`)
   if (!token) throw new AuthenticationError(`no such token '${tokenid}' for user '${userid}'`)
   if (isExpired(token.expire, world)) throw new AuthenticationError(`token '${tokenid}' access expired`)
@@ -79,6 +83,7 @@ function masked(world: World, check: () => string): string {
     if (error instanceof AuthenticationError && isAtLeast(world.release, '9.2')) {
       throw new AuthenticationError('Authentication failed!')
     }
+
     throw error
   }
 }
@@ -90,6 +95,7 @@ function cookieValue(header: string | undefined, name: string): string | undefin
   for (const part of header?.split(';') ?? []) {
     const [key, ...rest] = part.trim().split('=')
     if (key !== name) continue
+
     const value = rest.join('=')
     try {
       return decodeURIComponent(value)

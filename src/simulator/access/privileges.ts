@@ -42,11 +42,13 @@ export class Access {
   privilegesOn(authuser: string, path: string | undefined): Privileges {
     if (authuser === 'root@pam') return this.everything
     if (path === undefined) return NONE
+
     this.refresh()
     const key = `${authuser} ${path}`
     let found = this.cache.get(key)
     if (!found) {
       if (this.cache.size > CACHE_LIMIT) this.cache.clear()
+
       found = this.compute(authuser, path)
       this.cache.set(key, found)
     }
@@ -93,8 +95,10 @@ export class Access {
   private compute(authuser: string, path: string): Privileges {
     const {userid, tokenid} = splitAuthuser(authuser)
     if (tokenid === undefined) return this.direct(authuser, path)
+
     const user = this.privilegesOn(userid, path)
     if (!this.store.of('tokens').get(authuser)?.privsep) return user
+
     const own = this.direct(authuser, path)
     return new Map(
       [...own].filter(([priv]) => user.has(priv)).map(([priv, propagate]) => [priv, propagate && user.get(priv)!]),
@@ -135,6 +139,7 @@ export class Access {
       this.store.of('tokens').version +
       this.store.of('users').version
     if (stamp === this.stamp) return
+
     this.stamp = stamp
     this.cache.clear()
     this.byRoles.clear()
@@ -157,6 +162,7 @@ export class Access {
     this.poolOf = new Map()
     for (const pool of this.store.of('pools').values()) {
       for (const vmid of pool.vms) this.poolOf.set(`/vms/${vmid}`, pool.poolid)
+
       for (const storage of pool.storages) this.poolOf.set(`/storage/${storage}`, pool.poolid)
     }
   }

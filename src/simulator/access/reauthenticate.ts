@@ -13,6 +13,7 @@ export function reauthenticate(call: Call, userid: string, parameter: string): v
   existingUser(call.world, userid)
   if (call.isRootPam) return
   if (userid === 'root@pam') permissionError()
+
   const password = call.text(parameter)
   if (password === undefined) paramError({[parameter]: 'password is required to modify user'})
   if (!passwordMatches(password!, call.world.store.of('users').get(call.userid)?.password)) die('invalid credentials')

@@ -34,6 +34,7 @@ export function decodeBase32(text: string): Buffer {
   for (const char of text.toUpperCase().replaceAll(/[\s=]/g, '')) {
     const digit = BASE32.indexOf(char)
     if (digit === -1) throw new RangeError(`'${char}' is no base32 digit`)
+
     value = (value << 5) | digit
     bits += 5
     if (bits >= 8) {

@@ -26,6 +26,7 @@ function sign(key: string, plain: string): string {
 function verify(key: string, ticket: string, now: number): string | undefined {
   const at = ticket.lastIndexOf('::')
   if (at === -1) return undefined
+
   const plain = ticket.slice(0, at)
   if (!sameText(signature(key, plain), ticket.slice(at + 2))) return undefined
   return isFresh(plain.slice(plain.lastIndexOf(':') + 1), now) ? plain : undefined
@@ -33,6 +34,7 @@ function verify(key: string, ticket: string, now: number): string | undefined {
 
 function isFresh(hex: string, now: number): boolean {
   if (!/^[\dA-F]{8}$/.test(hex)) return false
+
   const age = now - Number.parseInt(hex, 16)
   return age < LIFETIME_SECONDS && age > -FUTURE_SECONDS
 }
@@ -46,6 +48,7 @@ export function makeTicket(key: string, userid: string, now: number): string {
 export function ticketUser(key: string, ticket: string, now: number): string | undefined {
   const plain = verify(key, ticket, now)
   if (plain === undefined || !plain.startsWith('PVE:')) return undefined
+
   const userid = plain.slice(4, plain.lastIndexOf(':'))
   return userid.startsWith('!') ? undefined : userid
 }

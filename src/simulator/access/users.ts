@@ -38,6 +38,7 @@ export function removeUser(world: World, userid: string): void {
   for (const [key, token] of [...store.of('tokens').entries()]) {
     if (token.userid === userid) store.of('tokens').delete(key)
   }
+
   store.of('tfa').delete(userid)
   leaveGroups(world, userid)
   removeAcl(world, ({ugid}) => ugid === userid || ugid.startsWith(`${userid}!`))

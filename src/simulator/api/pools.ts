@@ -29,8 +29,10 @@ export const poolsRoutes: Routes = {
     underLock('create pool failed', () => {
       const pools = call.world.store.of('pools')
       if (pools.has(poolid)) die(`pool '${poolid}' already exists`)
+
       const parent = /^(.+)\/[^/]+$/.exec(poolid)?.[1]
       if (parent !== undefined && !pools.has(parent)) die(`parent '${parent}' of pool '${poolid}' does not exist`)
+
       pools.put(poolid, {poolid, vms: [], storages: [], ...(comment ? {comment} : {})})
     })
     return null
@@ -67,6 +69,7 @@ function withMembers(call: Call, pool: PoolRecord): Json {
   const storages = pool.storages.flatMap((id) => {
     const storage = type === undefined || type === 'storage' ? store.of('storages').get(id) : undefined
     if (!storage) return []
+
     const members = call.world.members()
     const own = members.find(({node}) => node === call.node && isEnabledOn(storage, node))
     // A disabled storage is listed too (`index` in PVE::API2::Pool).
@@ -89,10 +92,12 @@ function update(call: Call): null {
       checkModify(call, `/vms/${vmid}`)
       if (removes) {
         if (!vms.delete(vmid)) die(`VM ${vmid} is not a pool member`)
+
         continue
       }
 
       if (vms.has(vmid)) die(`VM ${vmid} is already a pool member`)
+
       const other = [...store.of('pools').values()].find((candidate) => candidate.vms.includes(vmid))
       if (other && !mayMove) die(`VM ${vmid} belongs already to pool '${other.poolid}' and 'allow-move' is not set`)
       if (other) {
@@ -110,6 +115,7 @@ function update(call: Call): null {
         if (!storages.delete(storage)) die(`Storage '${storage}' is not a pool member`)
       } else {
         if (storages.has(storage)) die(`Storage '${storage}' is already a pool member`)
+
         storages.add(storage)
       }
     }
@@ -138,10 +144,13 @@ function remove(call: Call): null {
     const {store} = call.world
     const child = [...store.of('pools').keys()].find((other) => other.startsWith(`${poolid}/`))
     if (child !== undefined) die(`pool '${poolid}' is not empty (contains pool '${child}')`)
+
     const vmid = vms.find((member) => store.of('guests').has(member))
     if (vmid !== undefined) die(`pool '${poolid}' is not empty (contains VM ${vmid})`)
+
     const storage = storages.find((member) => store.of('storages').has(member))
     if (storage !== undefined) die(`pool '${poolid}' is not empty (contains storage '${storage}')`)
+
     store.of('pools').delete(poolid)
     removeAcl(call.world, ({path}) => path === `/pool/${poolid}`)
   })

@@ -15,6 +15,7 @@ export const tasksRoutes: Routes = {
   'DELETE /nodes/{node}/tasks/{upid}'(call) {
     const task = findTask(call)
     if (!isOwn(call, task)) call.check(`/nodes/${call.node}`, 'Sys.Modify')
+
     call.world.tasks.stop(task.upid)
     return null
   },
@@ -22,6 +23,7 @@ export const tasksRoutes: Routes = {
   'GET /nodes/{node}/tasks/{upid}/status'(call) {
     const task = findTask(call)
     if (!isOwn(call, task)) call.check(`/nodes/${call.node}`, 'Sys.Audit')
+
     const {upid, node, pid, pstart, starttime, type, id, status} = task
     const ended = status === undefined ? {status: 'running'} : {status: 'stopped', exitstatus: status}
     return {upid, node, pid, pstart, starttime, type, id, ...owner(task), ...ended}
@@ -38,6 +40,7 @@ export const tasksRoutes: Routes = {
     const shown = new Map<string, number>()
     const ended = tasks.filter(({node, status}) => {
       if (status === undefined) return false
+
       const count = (shown.get(node) ?? 0) + 1
       shown.set(node, count)
       return count <= CLUSTER_LIMIT
@@ -134,6 +137,7 @@ function archiveEntry(task: TaskRecord): {[key: string]: Json} {
 function taskLog(call: Call): Json | Download {
   const upid = call.required('upid')
   if (!parseUpid(upid)) paramError({upid: 'unable to parse worker upid'})
+
   const task = call.world.tasks.get(upid)
   const lines = task?.node === call.node ? call.world.tasks.log(upid) : undefined
   if (task && !isOwn(call, task)) call.check(`/nodes/${call.node}`, 'Sys.Audit')
@@ -165,6 +169,7 @@ function taskLog(call: Call): Json | Download {
 function findTask(call: Call): TaskRecord {
   const upid = call.required('upid')
   if (!parseUpid(upid)) paramError({upid: 'unable to parse worker upid'})
+
   const task = call.world.tasks.get(upid)
   if (!task || task.node !== call.node) return paramError({upid: 'no such task'})
   return task

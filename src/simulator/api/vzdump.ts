@@ -18,11 +18,13 @@ export const vzdumpRoutes: Routes = {
   [`POST ${PATH}`](call) {
     const {world} = call
     if (call.flag('stdout')) paramError({stdout: 'option is only allowed on the command line interface.'})
+
     checkOptionRights(call)
     const options = jobOptions(call.params, (option) => isNumeric(call, option))
     checkSelection(call.world, options, {mustSelect: true})
     const pool = call.text('pool')
     if (pool !== undefined && !world.store.of('pools').has(pool)) die(`pool '${pool}' does not exist`)
+
     const storage = call.text('storage')
     if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
     if (call.flag('stop')) {
@@ -54,6 +56,7 @@ export const vzdumpRoutes: Routes = {
     const {content, vmid} = parseVolumeName(storage, address.volname)
     if (content !== 'backup') die(`${address.volid} is not a backup`)
     if (vmid !== undefined) call.check(`/vms/${vmid}`, 'VM.Backup')
+
     checkActivation(storage, call.node)
     const volume = findVolume(call.world, address.volid, call.node) ?? die(`volume '${address.volid}' does not exist`)
     checkReadable(call.world, volume)

@@ -34,6 +34,7 @@ export interface ArchiveTarget {
 export function measure(world: World, node: string, {key, size, volid}: GuestVolume): Disk {
   // vzdump reads a passed-through disk like a volume (`prepare` in PVE/VZDump/QemuServer.pm).
   if (volid.startsWith('/')) return {key, size: parseSize(size).unwrapOr(0), data: 0}
+
   const volume = findVolume(world, volid, node) ?? die(`volume '${volid}' does not exist`)
   return {key, size: volume.size, data: writtenBytes(world, volume)}
 }

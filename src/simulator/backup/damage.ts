@@ -18,6 +18,7 @@ export function checkReadable(world: World, {damage, encrypted, storage}: Volume
         : 'ERROR: archive contains no configuration file',
     )
   }
+
   if (encrypted === undefined) return
 
   const key = config['encryption-key']
@@ -41,9 +42,11 @@ export function withLostChunk(world: World, snapshot: VolumeRecord): VolumeRecor
   const [base] = group
   if (base?.damage === undefined || base.damage === 'empty') return snapshot
   if (base.verification !== 'failed') return {...snapshot, damage: base.damage}
+
   for (const older of group.filter(({damage}) => damage !== 'empty')) {
     volumes.update(volumeKey(older), {damage: undefined})
   }
+
   return snapshot
 }
 
@@ -55,6 +58,7 @@ const keyId = (fingerprint: string): string => fingerprint.split(':', 8).join(':
  */
 export function damageLine({damage, format}: VolumeRecord): string | undefined {
   if (damage === undefined) return undefined
+
   const isFlipped = damage === 'bit-flip'
   if (format.startsWith('pbs-')) return 'Error: unable to load chunk - No such file or directory (os error 2)'
   if (format.endsWith('.zst')) {
@@ -67,6 +71,7 @@ export function damageLine({damage, format}: VolumeRecord): string | undefined {
   if (format.endsWith('.gz')) {
     return `gzip: stdin: ${isFlipped ? 'invalid compressed data--crc error' : 'unexpected end of file'}`
   }
+
   if (format.endsWith('.lzo')) return `lzop: <stdin>: ${isFlipped ? 'Checksum error' : 'premature end of file'}`
   if (isFlipped) return undefined
   return format === 'vma' ? 'vma: restore failed - short vma extent' : 'tar: Unexpected EOF in archive'

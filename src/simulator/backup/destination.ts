@@ -18,6 +18,7 @@ export interface Destination {
 export function openDestination(world: World, node: string, options: JobOptions): Destination {
   const dumpdir = options['dumpdir']
   if (dumpdir !== undefined) return {storage: undefined, dumpdir: String(dumpdir)}
+
   const id = String(options['storage'] ?? 'local')
   const errors: string[] = []
   const attempt = (what: string, check: () => void): void => {
@@ -35,6 +36,7 @@ export function openDestination(world: World, node: string, options: JobOptions)
     }
   })
   if (errors.length > 0) throw new PveError(500, errors.join(' '))
+
   const storage = storageConfig(world, id)
   return {storage, dumpdir: storage.type === 'pbs' ? '' : contentDirectory(storage, 'backup')}
 }

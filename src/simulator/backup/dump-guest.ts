@@ -32,6 +32,7 @@ export async function dumpGuest(dump: Dump): Promise<void> {
   await withConfigLock(world, {type: 'qemu', node, vmid}, {task}, () => undefined)
   const guest = world.store.of('guests').get(vmid)
   if (!guest || guest.node !== node) return die(`unable to find VM '${vmid}'`)
+
   checkRoom(dump, guest)
   const {timezone} = world.node(node)
   const started = world.clock.now()
@@ -58,8 +59,10 @@ export async function dumpGuest(dump: Dump): Promise<void> {
 
   task.log(`INFO: backup mode: ${mode}`)
   if (Number(options['bwlimit'] ?? 0) > 0) task.log(`INFO: bandwidth limit: ${Number(options['bwlimit'])} KiB/s`)
+
   task.log(`INFO: ionice priority: ${Number(options['ionice'] ?? 7)}`)
   if (!isRunning) prepare()
+
   const disks = included.map((volume) => measure(world, node, volume))
   setOptions(world, vmid, {lock: 'backup'})
   // Writing the lock has given an older guest its uid.
@@ -67,19 +70,23 @@ export async function dumpGuest(dump: Dump): Promise<void> {
   let archive: VolumeRecord | undefined
   try {
     if (isRunning && mode === 'stop') await stopForBackup(dump, guest)
+
     archive = await writeArchive(dump, saved, disks, mode, isRunning)
     if (isRunning && mode === 'stop' && guest.type === 'lxc') task.log('INFO: restarting vm')
+
     finishArchive(dump, saved, archive)
     if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: cleanup temporary 'vzdump' snapshot")
   } catch (error) {
     if (archive) world.store.of('volumes').delete(volumeKey(archive))
     if (!task.signal.aborted) throw error
+
     task.log('ERROR: interrupted by signal')
     task.log('INFO: aborting backup job')
     throw new PveError(500, 'interrupted by signal')
   } finally {
     const after = world.store.of('guests').get(vmid)
     if (after?.config['lock'] === 'backup') setOptions(world, vmid, {lock: undefined})
+
     restoreRun(world, guest)
   }
 
@@ -89,6 +96,7 @@ export async function dumpGuest(dump: Dump): Promise<void> {
 
 function checkRoom({world, node, user, options, destination: {storage}}: Dump, {type, vmid}: GuestRecord): void {
   if (!storage) return
+
   checkLimits(
     world,
     storage,
@@ -107,6 +115,7 @@ const prunes = (options: JobOptions): boolean => Number(options['remove'] ?? 1) 
 /** The backup mode to use. A running container needs volumes with snapshots for mode `snapshot`; a VM does not. */
 function chooseMode(world: World, guest: GuestRecord, volumes: readonly GuestVolume[], wanted: Mode): Mode {
   if (wanted !== 'snapshot' || guest.type === 'qemu') return wanted
+
   const canSnapshot = volumes.every(({volid}) => {
     const volume = findVolume(world, volid, guest.node)
     return volume !== undefined && volumeSupports(world, volume, 'snapshot')
@@ -169,6 +178,7 @@ async function writeArchive(
 
   task.log(`INFO: creating ${isServer(destination) ? 'Proxmox Backup Server' : 'vzdump'} archive '${path}'`)
   if (storage) checkRootSquash(world, task, guest, storage.storage, path)
+
   const data = disks.reduce((sum, disk) => sum + disk.data, 0)
   if (guest.type === 'qemu') await saveDisks(dump, disks, guest)
   else await saveFiles(dump, data)
@@ -205,6 +215,7 @@ function finishArchive(
   const {storage} = destination
   task.log(`INFO: archive file size: ${fileSize(archive.size)}`)
   if (!storage) return
+
   const template = options['notes-template']
   if (template !== undefined) {
     task.log('INFO: adding notes to backup')
@@ -218,6 +229,7 @@ function finishArchive(
 
   const keep = keepRules(options, storage)
   if (!prunes(options) || !keep || keep.all) return
+
   task.log(
     `INFO: prune older backups with retention: ${recordText(Object.fromEntries(Object.entries(keep).map(([rule, count]) => [`keep-${rule}`, Number(count)])))}`,
   )

@@ -51,6 +51,7 @@ function openBackup(call: Call): {entries: Map<string, Entry>; isDamaged: boolea
   const id = call.required('storage')
   const storage = storageOnNode(call.world, id, call.node)
   if (storage.type !== 'pbs') paramError({storage: 'Only PBS storages supported for file-restore.'})
+
   const given = call.required('volume')
   const volid = given.startsWith(`${id}:`) ? given : `${id}:${given}`
   const volume = findVolume(call.world, volid, call.node) ?? die(`volume '${volid}' does not exist`)
@@ -63,6 +64,7 @@ function openBackup(call: Call): {entries: Map<string, Entry>; isDamaged: boolea
   let root = '/root.pxar.didx'
   if (contents.type === 'qemu') {
     for (const [key, {size}] of disks) entries.set(`/drive-${key}.img.fidx`, {type: 'v', size})
+
     // The guest's files are on the first partition of its first disk.
     const partitions = `/drive-${disks[0]?.[0]}.img.fidx/part`
     root = `${partitions}/1`
@@ -73,6 +75,7 @@ function openBackup(call: Call): {entries: Map<string, Entry>; isDamaged: boolea
 
   for (const [file, text] of Object.entries(contents.behaviour?.system?.files ?? {})) {
     for (const {index} of file.matchAll(/(?<=.)\//g)) entries.set(root + file.slice(0, index), {type: 'd'})
+
     entries.set(root + file, {type: 'f', size: text.length, content: Buffer.from(text, 'latin1')})
   }
 

@@ -30,6 +30,7 @@ export function guestVolumes(guest: Pick<GuestRecord, 'config' | 'type'>): reado
       const size = options.get('size') ?? '0T'
       if (guest.type === 'qemu') {
         if (options.get('media') === 'cdrom' || volid === 'none' || volid === 'cdrom') return []
+
         const included = !/^(?:0|off|no|false)$/.test(options.get('backup') ?? '1')
         return [{key, volid, size, included, reason: included ? 'backup=yes' : 'backup=no'}]
       }

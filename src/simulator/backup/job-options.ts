@@ -54,6 +54,7 @@ export function checkSelection(world: World, options: JobOptions, {mustSelect}: 
   if (is('prune-backups') && options['maxfiles'] !== undefined) {
     paramError({'prune-backups': "option conflicts with option 'maxfiles'"})
   }
+
   const template = options['notes-template']
   if (typeof template === 'string') checkNotesTemplate(world, template)
   if (mustSelect && !is('all') && !is('exclude') && !is('pool') && !is('vmid') && !is('stop')) {
@@ -67,6 +68,7 @@ export function checkSelectionLocked(world: World, options: JobOptions): void {
     checkSelection(world, options, {mustSelect: true})
   } catch (error) {
     if (error instanceof PveError && error.errors) throw new PveError(500, lockedText(error.errors))
+
     throw error
   }
 }
@@ -106,6 +108,7 @@ export function withObjects(options: PropertyRecord): PropertyRecord {
 export function mergeJobOptions(old: JobOptions, changes: JobOptions, remove: readonly string[]): JobOptions {
   const merged: {[option: string]: PropertyRecord[string]} = {...old}
   for (const option of remove) delete merged[option]
+
   const chosen = SELECTIONS.filter((option) => changes[option] !== undefined)
   if (chosen.some((option) => option !== 'exclude')) {
     for (const option of ['all', 'pool', 'vmid'] as const) if (!chosen.includes(option)) delete merged[option]
@@ -143,6 +146,7 @@ export function removeFromJobs(store: Store, vmid: number): void {
     const option = job['vmid'] === undefined ? 'exclude' : 'vmid'
     const vmids = idsIn(job[option])
     if (!vmids.includes(vmid)) continue
+
     const rest = vmids.filter((other) => other !== vmid)
     if (rest.length === 0 && option === 'vmid') jobs.delete(id)
     else jobs.update(id, {[option]: rest.length === 0 ? undefined : rest.join(',')})
@@ -159,6 +163,7 @@ export function keepRules(options: JobOptions, storage: StorageRecord | undefine
   const own = options['prune-backups']
   if (own !== undefined) return parseKeep(typeof own === 'object' ? recordText(own as PropertyRecord) : String(own))
   if (options['maxfiles'] !== undefined) return fromMaxfiles(Number(options['maxfiles']))
+
   const configured = storage?.config['prune-backups']
   return configured === undefined ? undefined : parseKeep(String(configured))
 }
@@ -189,6 +194,7 @@ function checkNotesTemplate(world: World, template: string): void {
   const problems: string[] = []
   const bad = /\\(?![n\\])./.exec(template.replaceAll('\\\\', ''))
   if (bad) problems.push(`unexpected escape character '${bad[0].slice(1)}'`)
+
   for (const [, name] of template.matchAll(/\{\{([^{}]+)\}\}/g)) {
     const isKnown = NOTE_VARIABLES.includes(name as never) || (name === 'uid' && hasIdentities(world))
     if (!isKnown) problems.push(`unexpected variable name '${name}'`)

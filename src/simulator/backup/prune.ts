@@ -68,6 +68,7 @@ export function pruneMarks(
       marks,
     )
   }
+
   return marks
 }
 
@@ -84,6 +85,7 @@ function markGroup(
   }
 
   for (const rule of RULES) applyRule(rule, keep[rule] ?? 0, newestFirst, timezone, marks)
+
   for (const {volid} of newestFirst) if (!marks.has(volid)) marks.set(volid, 'remove')
 }
 
@@ -95,6 +97,7 @@ function applyRule(
   marks: Map<string, PruneMark>,
 ): void {
   if (count === 0) return
+
   // for `last` each second is a separate period, so two backups of the same second count as one
   const period = ({ctime}: PruneCandidate): string =>
     rule === 'last' ? String(ctime) : periodOf(rule, localTime(ctime, timezone))
@@ -104,6 +107,7 @@ function applyRule(
   const kept = new Set<string>()
   for (const candidate of newestFirst) {
     if (marks.has(candidate.volid)) continue
+
     const id = period(candidate)
     if (covered.has(id)) continue
     if (kept.has(id)) {
@@ -112,6 +116,7 @@ function applyRule(
     }
 
     if (kept.size >= count) break
+
     kept.add(id)
     marks.set(candidate.volid, 'keep')
   }

@@ -50,6 +50,7 @@ export function restoreVm(call: Call): string {
   for (const key of Object.keys(params)) {
     if (isDriveKey(key)) paramError({[key]: "option conflicts with option 'archive'"})
   }
+
   const overrides = optionParams(world, params)
   checkSshKeys(overrides['sshkeys'])
   world.checkQuorum(node)
@@ -90,6 +91,7 @@ function checkRights(call: Call, pool: string | undefined, storage: string | und
   const {world, vmid} = call
   if (pool !== undefined) checkPoolExists(call, pool)
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
+
   const allowed =
     call.has(`/vms/${vmid}`, 'VM.Allocate') ||
     (pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate')) ||
@@ -101,9 +103,11 @@ function checkRights(call: Call, pool: string | undefined, storage: string | und
 function findArchive(call: Call): VolumeRecord {
   const text = call.required('archive')
   if (text === '-') die('pipe requires cli environment')
+
   const address = addressOf(call, text)
   const {content} = parseVolumeName(address.storage, address.volname)
   if (content !== 'backup') die(`unable to use volume ${text} - content type needs to be 'backup'`)
+
   checkVolumeAccess(call, address, call.vmid)
   checkActivation(storageOnNode(call.world, address.storage.storage, call.node), call.node)
   return findVolume(call.world, text, call.node) ?? die(`volume '${text}' does not exist`)
@@ -117,6 +121,7 @@ function lockForCreation(call: Call, force: boolean): void {
     if (old.type !== 'qemu' || old.node !== node) {
       die(`Configuration file 'nodes/${node}/qemu-server/${vmid}.conf' does not exist`)
     }
+
     checkLock(old)
     setLock(call, 'create')
     return
@@ -154,6 +159,7 @@ async function restore(
   const contents = backupContents(archive)
   const path = volumePath(world, archive)
   if (contents?.type !== 'qemu') die(`ERROR: file '${path}' does not look like a QemuServer vzdump backup`)
+
   checkIdentity(call, old, contents.config)
   // The saved devices are only checked in the task, so a refusal leaves the empty VM that reserved the VMID.
   checkSavedDevices(call, {...contents.config, ...overrides})
@@ -169,6 +175,7 @@ async function restore(
     ...(contents.behaviour && {behaviour: contents.behaviour}),
   })
   if (contents.firewall) world.store.of('firewall').put(`qemu/${vmid}`, contents.firewall)
+
   const pool = call.text('pool')
   if (pool !== undefined) moveToPool(world, pool, vmid)
   if (call.flag('live-restore')) await fillWhileRunning(call, writer, archive, contents)
@@ -185,6 +192,7 @@ async function fillWhileRunning(
 ): Promise<void> {
   const {world, node, vmid} = call
   if (Number(contents.config['template'] ?? 0) === 1) die('cannot do live-restore for template')
+
   setLock(call, 'create')
   task.log('starting VM for live-restore')
   try {
@@ -232,10 +240,12 @@ async function restoreDisks(
   try {
     removeReplaced(call, old, contents)
     if (!call.flag('live-restore')) leaveIfKilled(world, task, call.vmid, {memory: '128'})
+
     for (const [key, disk] of Object.entries(contents.disks)) {
       const volume = makeDisk(call, contents, key, disk)
       made.set(key, volume)
       for (const line of createdLogLines(world, volume)) task.log(line)
+
       task.log(`new volume ID is '${volume.volid}'`)
       const zeroes = volume.format === 'qcow2' || volume.format === 'raw' ? 0 : 1
       task.log(`map 'drive-${key}' to '${volumePath(world, volume)}' (write zeros = ${zeroes})`)
@@ -245,13 +255,16 @@ async function restoreDisks(
     for (const [key] of drivesOf(contents.config).filter(([, drive]) => isCloudInit(drive))) {
       made.set(key, makeDisk(call, contents, key, {size: 4 * MIB, used: 0}))
     }
+
     const writer = writingTo(world, task, [...made.values()], fillSeconds(call, archive, contents))
     if (call.flag('live-restore')) return {volumes: made, writer}
+
     const damage = damageLine(archive)
     if (damage !== undefined) {
       task.log(damage.replace('/*stdin*\\', path))
       const isVma = archive.format.startsWith('vma')
       if (archive.format.startsWith('vma.')) task.log('vma: restore failed - short vma extent (718848 < 3781120)')
+
       die(`exit code ${isVma ? 133 : 1}`)
     }
 
@@ -261,6 +274,7 @@ async function restoreDisks(
     // `restore_destroy_volumes` in qemu-server runs after any error, also after a stop.
     for (const volume of made.values()) freeVolume(world, volumeKey(volume))
     if (task.signal.aborted) throw error
+
     throw new PveError(500, `command '${command}' failed: ${errorText(error)}`)
   }
 }
@@ -304,6 +318,7 @@ async function fill(call: Call, task: Task, archive: VolumeRecord, contents: Bac
   const total = sizes.reduce((sum, {size}) => sum + size, 0)
   const data = sizes.reduce((sum, {used}) => sum + used, 0)
   if (total === 0) return
+
   const seconds = fillSeconds(call, archive, contents)
   let lines = 0
   for (let percent = 1; percent <= 100; percent++) {
@@ -331,6 +346,7 @@ function extractCommand(path: string, pid: number): string {
 function removeReplaced({world, node, vmid}: Call, old: GuestRecord, contents: BackupContents): void {
   for (const [key, drive] of drivesOf(old.config)) {
     if (!isCloudInit(drive) && (!(key in contents.disks) || isCdrom(drive))) continue
+
     const volume = findVolume(world, drive.file, node)
     if (volume && volume.vmid === vmid) freeVolume(world, volumeKey(volume))
   }
@@ -400,6 +416,7 @@ function restoredConfig(
       ...skipped,
     ].join('\n')
   }
+
   const merged = withOptions(result, overrides)
   return merged['tags'] === undefined ? merged : withOptions(merged, {tags: uniqueTags(world, String(merged['tags']))})
 }

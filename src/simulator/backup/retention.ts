@@ -21,6 +21,7 @@ interface Selection {
 export function backupOwner(volid: string): {readonly type: string; readonly vmid: number} | undefined {
   const standard = STANDARD_NAME.exec(volid)
   if (standard) return {type: standard[1]!, vmid: Number(standard[2])}
+
   const pbs = PBS_NAME.exec(volid)
   return pbs ? {type: pbs[1] === 'vm' ? 'qemu' : 'lxc', vmid: Number(pbs[2])} : undefined
 }
@@ -39,6 +40,7 @@ export function pruneStorage(
 ): readonly PropertyRecord[] {
   const id = storage.storage
   if (!hasContent(storage, 'backup')) die(`storage '${id}' does not support backups`)
+
   requireDeletePrivilege(storage)
   const rules = keep ?? configuredKeep(storage) ?? die(`no prune-backups options configured for storage '${id}'`)
   checkActivation(storage, selection.node)

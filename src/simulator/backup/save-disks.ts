@@ -65,6 +65,7 @@ export async function saveDisks(backup: Backup, disks: readonly Disk[], before: 
     await task.sleep(1)
     const guest = current()
     if (guest) startRun(world, guest, 'prelaunch')
+
     await task.sleep(1)
   }
 
@@ -77,6 +78,7 @@ export async function saveDisks(backup: Backup, disks: readonly Disk[], before: 
 
   await writeDisks(backup, disks)
   if (before.run) return
+
   const state = current()?.run
   if (state && state.paused !== 'prelaunch') {
     task.log(`INFO: kvm status changed after backup ('${qmpStatus(state)}') - keep VM running`)

@@ -23,12 +23,15 @@ export function startBackupScheduler(world: World): void {
 function runWhereDue(world: World, job: PropertyRecord, since: number): void {
   const event = parseCalendarEvent(String(job['schedule'] ?? ''))
   if (event.isErr() || job['enabled'] === 0) return
+
   for (const {node, power, timezone} of world.members()) {
     if (power !== 'on' || !world.isQuorate(node)) continue
     if (job['node'] !== undefined && job['node'] !== node) continue
+
     const counts = world.store.of('backupJobsSince').get(String(job['id'])) ?? 0
     const due = zonedNextRun(event.value, Math.max(since, counts), timezone)
     if (due === undefined || due > world.clock.now()) continue
+
     try {
       startBackup({world, node, user: 'root@pam'}, runOptions(job))
     } catch {

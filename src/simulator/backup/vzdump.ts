@@ -27,6 +27,7 @@ export function startBackup(starter: Starter, options: JobOptions): string {
   const {world, node, user} = starter
   const vmids = selectedVmids(world, options, node)
   if (vmids.length === 0 && options['all'] !== 1) return 'OK'
+
   const id = vmids.length === 1 ? vmids[0]! : ''
   return world.tasks.start({node, type: 'vzdump', id, user}, (task) => runJob(starter, task, options, vmids))
 }
@@ -84,6 +85,7 @@ async function waitForLock(world: World, task: Task, minutes: number): Promise<v
 
   let other = before()
   if (other === undefined) return
+
   task.log('INFO: trying to get global lock - waiting...')
   const late = task.patience(minutes * 60).then(() => true)
   while (other !== undefined) {

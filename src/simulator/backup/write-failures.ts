@@ -25,6 +25,7 @@ export function failForSpace(task: Task, guest: GuestRecord, path: string): neve
   const compressor = COMPRESSORS[extname(path)]
   if (guest.type === 'qemu') {
     if (compressor) task.log(compressor.message)
+
     const error = `vma_queue_write: write error - ${compressor ? 'Broken pipe' : 'No space left on device'}`
     task.log(`ERROR: ${error}`)
     task.log('INFO: aborting backup job')
@@ -32,6 +33,7 @@ export function failForSpace(task: Task, guest: GuestRecord, path: string): neve
   }
 
   if (!compressor) die('write error: No space left on device')
+
   task.log(`INFO: ${compressor.message}`)
   die(`command '${tarCommand(guest, path)}' failed: exit code ${compressor.exitCode}`)
 }
@@ -39,8 +41,10 @@ export function failForSpace(task: Task, guest: GuestRecord, path: string): neve
 /** Fails the backup of an unprivileged container to `path`, if the storage has the fault `root-squash`. */
 export function checkRootSquash(world: World, task: Task, guest: GuestRecord, storage: string, path: string): void {
   if (Number(guest.config['unprivileged']) !== 1) return
+
   const faults = [...world.store.of('faults').values()]
   if (!faults.some(({spec}) => spec.kind === 'root-squash' && spec.storage === storage)) return
+
   task.log(`INFO: tar: ${path.replace(TAR_EXTENSION, '.tmp')}: Cannot open: Permission denied`)
   task.log('INFO: tar: Error is not recoverable: exiting now')
   die(`command '${tarCommand(guest, path)}' failed: exit code 2`)

@@ -20,6 +20,7 @@ type Groups = ReturnType<typeof guestGroups>
 /** Waits in a task until its node has quorum. */
 export async function waitForQuorum({world}: Call, task: Task): Promise<void> {
   if (world.isQuorate(task.node)) return
+
   task.log('waiting for quorum ...')
   while (!world.isQuorate(task.node)) await task.patience(QUORUM_POLL_SECONDS)
   task.log('got quorum')
@@ -42,6 +43,7 @@ export async function startGuests(call: Call, task: Task, groups: Groups): Promi
     const {world} = call
     const {type, node, vmid} = guest
     if (world.store.of('guests').get(vmid)?.run) continue
+
     task.log(`Starting ${guestLabel(type)} ${vmid}`)
     const status = await runChild(call, guest, type === 'qemu' ? 'qmstart' : 'vzstart', (child) =>
       type === 'qemu' ? startVm(world, node, vmid, child, {}) : startContainer(world, node, vmid, child),
@@ -75,6 +77,7 @@ export async function stopGuests(
       const {world} = call
       const {type, node, vmid} = guest
       if (!world.store.of('guests').get(vmid)?.run) return
+
       const seconds = timeout ?? startup(guest).down ?? SHUTDOWN_SECONDS
       task.log(`Stopping ${guestLabel(type)} ${vmid} (timeout = ${seconds} seconds)`)
       const options = {shutdown: true, force, timeout: seconds}
@@ -82,6 +85,7 @@ export async function stopGuests(
         type === 'qemu' ? stopVm(world, node, vmid, child, options) : stopContainer(world, node, vmid, child, options),
       )
       if (!isFailure(status)) return
+
       failed.push(vmid)
       task.log(`Stopping ${guestLabel(type)} ${vmid} failed: ${status}`)
     })
@@ -111,6 +115,7 @@ export async function suspendGuests(
       hibernateVm(call.world, node, vmid, child, {skiplock: false, storage: undefined}),
     )
     if (!isFailure(status)) return
+
     failed.push(vmid)
     task.log(`Suspending VM ${vmid} failed: ${status}`)
   })
@@ -134,6 +139,7 @@ export async function migrateGuests(
     used++
     const status = await migrateOne(call, task, guest, target, withLocalDisks)
     if (!isFailure(status)) return
+
     failed.push(guest.vmid)
     task.log(`Migration of ${guestLabel(guest.type)} ${guest.vmid} failed: ${status}`)
   })
@@ -167,6 +173,7 @@ async function migrateOne(
     const params: Record<string, ParamValue> = {target}
     if (run) params[type === 'qemu' ? 'online' : 'restart'] = 1
     if (type === 'qemu' && withLocalDisks) params['with-local-disks'] = 1
+
     const upid =
       type === 'qemu' ? migrateQemu(callFor(call, guest, params)) : migrateContainer(callFor(call, guest, params))
     await world.tasks.ended(upid)

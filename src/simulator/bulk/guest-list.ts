@@ -33,6 +33,7 @@ export function guestGroups(
     if (node !== undefined && guest.node !== node) continue
     if (named.size > 0 && !named.has(guest.vmid)) continue
     if (isTemplate(guest) || !wanted(guest)) continue
+
     const {order} = startup(guest)
     groups.set(order, [...(groups.get(order) ?? []), guest])
   }
@@ -48,7 +49,9 @@ export function startsWithNode(call: Call, guest: GuestRecord): boolean {
 /** Checks the caller's privilege on all guests, or on each guest in the request. */
 export function checkBulkAccess(call: Call, privilege: string): void {
   if (call.has('/', privilege)) return
+
   const named = call.list('vms')
   if (named.length === 0) permissionError(`/, ${privilege}`)
+
   for (const vmid of named) call.check(`/vms/${vmid}`, privilege)
 }

@@ -52,10 +52,12 @@ export function changed(
 ): PropertyRecord {
   const result: {[key: string]: Json} = {}
   for (const [key, value] of Object.entries({...record, ...values})) if (value !== undefined) result[key] = value
+
   for (const key of removed) {
     if (known && !known.has(key)) die(`no such option '${key}'`)
     if (required.includes(key)) die(`unable to delete required option '${key}'`)
     if (Object.hasOwn(values, key)) die(`unable to set and delete '${key}' at the same time`)
+
     delete result[key]
   }
 

@@ -12,6 +12,7 @@ export class Consoles {
   terminalOf(vmid: number, startedAt: number, make: () => Tty): Tty {
     const known = this.guests.get(vmid)
     if (known?.startedAt === startedAt) return known.tty
+
     known?.tty.hangUp()
     const tty = make()
     this.guests.set(vmid, {startedAt, tty})
@@ -22,7 +23,9 @@ export class Consoles {
   cut(node?: string): void {
     this.ports.cut(node)
     if (node !== undefined) return
+
     for (const {tty} of this.guests.values()) tty.hangUp()
+
     this.guests.clear()
   }
 }

@@ -92,6 +92,7 @@ function refusalOf(call: Call, guest: GuestRecord): string | undefined {
   if (!call.world.reaches(call.node, node)) return `ssh: connect to host ${node.ip} port 22: No route to host`
   if (guest.run && guest.config['cmode'] === 'shell' && guest.behaviour?.system?.isBroken) return `bash: ${BROKEN}`
   if (guest.type === 'lxc') return guest.run ? undefined : `lxc-console: ${guest.vmid} is not running`
+
   const serial = serialOf(guest, call.text('serial'))
   if ('refusal' in serial) return serial.refusal
   if (!guest.run) return `VM ${guest.vmid} not running`
@@ -138,9 +139,11 @@ function startTerminal(world: World, guest: GuestRecord): Tty {
 /** Prints the lines of cloud-init that are still to come. At instant speed no client could be in time, so the first gets all. */
 function showCloudInit(world: World, {run}: GuestRecord, tty: Tty): void {
   if (!run?.cloudInit) return
+
   for (const {seconds, text} of run.cloudInit.output) {
     const secondsLeft = world.secondsLeft(run.startedAt, seconds)
     if (secondsLeft === 0 && world.clock.mode.kind !== 'instant') continue
+
     world.clock.after(secondsLeft, () => tty.write(`[${seconds.toFixed(6).padStart(12)}] cloud-init[612]: ${text}\n`))
   }
 }
@@ -148,9 +151,11 @@ function showCloudInit(world: World, {run}: GuestRecord, tty: Tty): void {
 /** Prints the status of a seed until the seed is ejected, or the VM stops. */
 function repeatSeedStatus(world: World, {run, vmid}: GuestRecord, tty: Tty): void {
   if (run?.cloudInit?.statusSeconds === undefined) return
+
   const print = (): void => {
     const guest = world.store.of('guests').get(vmid)
     if (guest?.run?.startedAt !== run.startedAt || !attachedSeed(world, guest)) return
+
     tty.write(`${STATUS_PREFIX}${seedStatus(world, guest)}\n`)
     repeatSeedStatus(world, guest, tty)
   }
@@ -164,6 +169,7 @@ function untilGone({node, world}: Call, {vmid, node: place, run}: GuestRecord): 
   const ended = new Promise<void>((resolve) => {
     const watch = world.clock.every(WATCH_SECONDS, () => {
       if (isStillReachable(world, {vmid, node: place, startedAt: run?.startedAt, from: node})) return
+
       watch.cancel()
       resolve()
     })

@@ -25,6 +25,7 @@ export class LocalPorts {
       (candidate) => !this.waiting.has(`${node}:${candidate}`),
     )
     if (port === undefined) die('unable to find free port (5900-6000)')
+
     const key = `${node}:${port}`
     const accepted = new Promise<Duplex>((resolve) => {
       this.waiting.set(key, resolve)
@@ -37,6 +38,7 @@ export class LocalPorts {
     const key = `${node}:${port}`
     const accept = this.waiting.get(key)
     if (!accept) return undefined
+
     this.waiting.delete(key)
     const [ours, theirs] = duplexPair()
     for (const [stream, other] of [
@@ -58,6 +60,7 @@ export class LocalPorts {
   /** Cuts all connections and closes all ports, or those of a node that has lost its power. */
   cut(node?: string): void {
     for (const [stream, at] of this.streams) if (node === undefined || at === node) stream.destroy()
+
     for (const key of [...this.waiting.keys()]) {
       if (node === undefined || key.startsWith(`${node}:`)) this.waiting.delete(key)
     }

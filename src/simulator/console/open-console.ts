@@ -45,6 +45,7 @@ export function openTerminal(call: Call, {command, privilege, sit, ...console}: 
     await asCommand(task, full, async () => {
       const stream = await waitFor(task, accepted)
       if (!stream) throw new Error('failed waiting for client: timed out')
+
       try {
         await serveTerminal(task, stream, {world: call.world, path: console.path, port, privilege, sit})
       } catch (error) {
@@ -63,8 +64,10 @@ export function openScreen(call: Call, console: Console, screen?: () => readonly
   const answer: ConsoleAnswer = open(call, console, 'vnc proxy', async (task, {accepted}) => {
     const stream = await waitFor(task, accepted)
     if (!stream) die('connection timed out')
+
     try {
       if (!screen) die('this screen is not simulated')
+
       await serveVnc(stream, generatedPassword(call, answer) ?? answer.ticket, screen())
     } catch (error) {
       stream.destroy()
@@ -112,6 +115,7 @@ export function joinConsole(call: Call, path: string): Json {
   if (!isConsoleTicket(world, {user, path, port}, call.required('vncticket'))) {
     throw new PveError(401, 'permission denied - invalid PVEVNC ticket')
   }
+
   return {port}
 }
 

@@ -19,6 +19,7 @@ export async function rootShell(tty: Tty, machine: Machine): Promise<void> {
     const line = await tty.read()
     tty.write(PASTE_OFF)
     if (line.kind !== 'text') continue
+
     const script = Buffer.from(line.text).toString('latin1')
     const {stderr, stdout} = orNotFound(() => runInShell(shell, script, () => ''))
     tty.write(Buffer.from(stdout + stderr, 'latin1').toString())

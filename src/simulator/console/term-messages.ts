@@ -27,6 +27,7 @@ export class TermMessages {
 
   private next(): TermMessage | 'incomplete' | undefined {
     if (this.owed > 0) return this.keys()
+
     const [type] = this.buffer
     if (type === undefined) return 'incomplete'
     if (type !== KEYS && type !== SIZE) {
@@ -44,12 +45,14 @@ export class TermMessages {
 
     const second = this.number(first.end)
     if (second === undefined) return 'incomplete'
+
     this.buffer = this.buffer.subarray(second.end)
     return first.value > 0 && second.value > 0 ? {kind: 'size', columns: first.value, rows: second.value} : undefined
   }
 
   private keys(): TermMessage | 'incomplete' {
     if (this.buffer.length === 0) return 'incomplete'
+
     const bytes = this.buffer.subarray(0, this.owed)
     this.owed -= bytes.length
     this.buffer = this.buffer.subarray(bytes.length)
@@ -60,6 +63,7 @@ export class TermMessages {
   private number(start: number): {value: number; end: number} | undefined {
     const colon = this.buffer.indexOf(COLON, start)
     if (colon === -1) return this.buffer.length - start > MAX_DIGITS ? {value: 0, end: this.buffer.length} : undefined
+
     const text = this.buffer.subarray(start, colon).toString('latin1')
     return {value: /^\d{1,9}$/.test(text) ? Number(text) : 0, end: colon + 1}
   }

@@ -45,6 +45,7 @@ export async function serveTerminal(task: Task, stream: Duplex, proxy: TermProxy
   stream.write('OK')
   const seat = proxy.sit()
   if (seat.greeting !== undefined) stream.write(seat.greeting)
+
   const messages = new TermMessages()
   const take = (bytes: Buffer): void => {
     for (const message of messages.push(bytes)) {
@@ -80,6 +81,7 @@ function ticketLine(task: Task, stream: Duplex): Promise<{line: string; rest: Bu
     const settle = (act: () => void): void => {
       // The timeout also fires after the ticket has arrived, and must not pause the session.
       if (isSettled) return
+
       isSettled = true
       stream.pause()
       stream.off('data', onData)
@@ -117,6 +119,7 @@ function ticketLine(task: Task, stream: Duplex): Promise<{line: string; rest: Bu
 function checkTicket(line: string, {path, port, privilege, world}: TermProxy): void {
   const at = line.indexOf(':')
   if (at === -1) throw new Error('failed reading ticket: authentication data is invalid')
+
   const user = line.slice(0, at)
   const {tokenid, userid} = {tokenid: undefined, ...splitAuthuser(user)}
   const isKnown = tokenid === undefined || isAtLeast(world.release, '9.2')

@@ -38,7 +38,9 @@ const FONT = Buffer.from(
 export function drawText(lines: readonly string[]): Buffer {
   const pixels = Buffer.alloc(WIDTH * HEIGHT * 4)
   for (const [row, line] of lines.entries()) drawLine(pixels, line, MARGIN + row * LINE_HEIGHT, COLOR.text)
+
   for (let index = BANNER_TOP * WIDTH; index < WIDTH * HEIGHT; index++) pixels.writeUInt32LE(COLOR.banner, index * 4)
+
   drawLine(pixels, 'Simulated screen - homelab simulator', BANNER_TOP + 5, COLOR.bannerText)
   return pixels
 }

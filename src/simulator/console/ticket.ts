@@ -28,6 +28,7 @@ export function makeConsoleTicket(world: World, claim: ConsoleClaim): string {
 export function isConsoleTicket(world: World, claim: ConsoleClaim, ticket: string): boolean {
   const [, plain, hex, signed] = /^(?:[!-~]{8}:)?(PVEVNC:([\dA-F]{8}))::([^:\s]+)$/.exec(ticket) ?? []
   if (plain === undefined || hex === undefined || signed === undefined) return false
+
   const age = world.clock.now() - Number.parseInt(hex, 16)
   return age < LIFETIME_SECONDS && age > -FUTURE_SECONDS && sameText(signature(world, plain, claim), signed)
 }

@@ -90,6 +90,7 @@ export class Tty {
     const echo: Buffer[] = []
     this.echoes = echo
     for (const byte of bytes) this.key(byte)
+
     this.echoes = undefined
     if (echo.length > 0) this.show(Buffer.concat(echo))
   }
@@ -131,6 +132,7 @@ export class Tty {
 
       case CTRL_D:
         if (this.line.length === 0) this.complete({kind: 'end'})
+
         break
 
       default:
@@ -144,6 +146,7 @@ export class Tty {
   private erase(): void {
     let removed = this.line.pop()
     if (removed === undefined) return
+
     const wide = removed < 0x20 && removed !== TAB
     while (removed !== undefined && (removed & 0xc0) === 0x80) removed = this.line.pop()
     this.echo('\b \b'.repeat(wide ? 2 : 1))
@@ -169,6 +172,7 @@ export class Tty {
 
     for (const viewer of this.viewers) viewer(bytes)
     if (this.viewers.size > 0 || !this.keeps) return
+
     this.unread.push(bytes)
     this.unreadBytes += bytes.length
     while (this.unreadBytes > MAX_UNREAD && this.unread.length > 1) this.unreadBytes -= this.unread.shift()!.length

@@ -32,6 +32,7 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       if (guest.config['lock'] !== undefined) {
         throw new FaultError('refused', `guest ${fault.vmid} is locked already (${guest.config['lock']})`)
       }
+
       world.store.of('guests').update(fault.vmid, {config: {...guest.config, lock: lockOf(fault)}})
       break
     }
@@ -49,6 +50,7 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       if (fault.kind === 'agent-refusal' && !AGENT_COMMANDS.includes(fault.command)) {
         throw new FaultError('usage', `the agent's commands are ${[...AGENT_COMMANDS].sort().join(', ')}`)
       }
+
       break
     }
 
@@ -101,6 +103,7 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       if (storages.get(fault.storage)?.type !== 'zfspool') {
         throw new FaultError('not-found', `there is no ZFS storage ${fault.storage}`)
       }
+
       storages.update(fault.storage, {hasDataErrors: true})
       break
     }
@@ -120,6 +123,7 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
 
     case 'daemon-down': {
       if (nodeOf(world, fault.node).power !== 'on') throw new FaultError('refused', `node ${fault.node} is not running`)
+
       world.store.of('nodes').update(fault.node, {daemonDown: true})
       break
     }
@@ -128,21 +132,26 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       if (nodeOf(world, fault.node).power === 'off') {
         throw new FaultError('refused', `node ${fault.node} is not running`)
       }
+
       if (world.broadcasts.isSilent(fault.node)) {
         throw new FaultError('refused', `pvestatd of node ${fault.node} hangs already`)
       }
+
       world.broadcasts.silence(fault.node)
       break
     }
 
     case 'no-quorum': {
       if (world.members().length < 2) throw new FaultError('refused', 'a node alone has no quorum to lose')
+
       for (const {node} of cutNodes(world, fault)) world.cutNode(node)
+
       break
     }
 
     case 'certificate': {
       for (const {node} of certificateNodes(world, fault)) await ground.changeCertificate(node)
+
       break
     }
   }
@@ -156,6 +165,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
     case 'guest-disk-full': {
       const guest = world.store.of('guests').get(fault.vmid)
       if (guest) world.store.of('guests').update(fault.vmid, {behaviour: {...guest.behaviour, isDiskFull: false}})
+
       break
     }
 
@@ -173,6 +183,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
     case 'lock': {
       const guest = world.store.of('guests').get(fault.vmid)
       if (guest?.config['lock'] !== lockOf(fault)) break
+
       const {lock: _, ...config} = guest.config
       world.store.of('guests').update(fault.vmid, {config})
       break
@@ -194,6 +205,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
     case 'zfs-errors': {
       const storages = world.store.of('storages')
       if (storages.has(fault.storage)) storages.update(fault.storage, {hasDataErrors: undefined})
+
       break
     }
 
@@ -207,6 +219,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
       const storages = world.store.of('storages')
       if (storages.has(fault.storage)) storages.update(fault.storage, {isHung: undefined})
       if ([...storages.values()].some(({isHung}) => isHung)) break
+
       for (const {node} of world.members()) {
         nodes.update(node, {blockedWorkers: undefined})
         resumePvestatd(world, node)
@@ -222,11 +235,13 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
 
     case 'node-offline': {
       if (nodes.get(fault.node)?.power === 'off') await ground.powerOn(fault.node)
+
       break
     }
 
     case 'api-down': {
       if (nodes.get(fault.node)?.power !== 'refusing') break
+
       nodes.update(fault.node, {power: 'on'})
       await ground.startApi(fault.node)
       break
@@ -244,11 +259,13 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
 
     case 'no-quorum': {
       for (const {node} of cutNodes(world, fault)) world.joinNode(node)
+
       break
     }
 
     case 'certificate': {
       for (const {node} of certificateNodes(world, fault)) ground.restoreCertificate(node)
+
       break
     }
   }
@@ -281,6 +298,7 @@ export function nodeOf(world: World, name: string): NodeRecord {
 
 function requireOn(world: World, name: string): void {
   if (nodeOf(world, name).power !== 'on') throw new FaultError('refused', `node ${name} is not running`)
+
   const alive = world.members().filter(({power}) => power === 'on')
   if (alive.length < 2) throw new FaultError('refused', `node ${name} is the last one that answers`)
 }
@@ -303,12 +321,14 @@ function fill(world: World, {storage: id, node, freeBytes = 0}: ClusterFault & {
   const storage = world.store.of('storages').get(id)
   if (!storage) throw new FaultError('not-found', `there is no storage ${id}`)
   if (node !== undefined) nodeOf(world, node)
+
   const figures = new Figures(world)
   const filled: Record<string, number> = {...storage.filled}
   for (const member of world.members()) {
     if (!isEnabledOn(storage, member.node) || (node !== undefined && !isShared(storage) && node !== member.node)) {
       continue
     }
+
     const key = isShared(storage) ? '' : member.node
     const missing = figures.storage(storage, member.node).avail - freeBytes
     filled[key] = (storage.filled?.[key] ?? 0) + Math.max(0, missing)

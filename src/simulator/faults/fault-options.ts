@@ -120,6 +120,7 @@ export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultS
       hint: prose`See what each takes: ${homelab`simulator fault add --help`}`,
     })
   }
+
   const wrong = given.find(([option]) => ![...needs, ...takes].includes(option))
   if (wrong) {
     const possible = [...needs, ...takes].map(flagOf)

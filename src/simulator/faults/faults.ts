@@ -106,6 +106,7 @@ export class Faults {
         if (!this.world.store.of('guests').has(spec.vmid)) {
           throw new FaultError('not-found', `there is no guest ${spec.vmid}`)
         }
+
         changeSystem(this.world, spec.vmid, {bootFault: spec.kind})
         break
 
@@ -120,6 +121,7 @@ export class Faults {
       case 'node-online':
         this.forget('node-offline', spec.node)
         if (this.world.node(spec.node).power === 'off') await this.ground.powerOn(spec.node)
+
         break
 
       case 'pvestatd-resume':
@@ -159,11 +161,13 @@ export class Faults {
   async clear(id?: string): Promise<readonly ActiveFault[]> {
     const cleared = this.list().filter((fault) => id === undefined || fault.id === id)
     if (id !== undefined && cleared.length === 0) throw new FaultError('not-found', `there is no fault ${id}`)
+
     const ids = new Set(cleared.map((fault) => fault.id))
     this.requests = this.requests.filter((fault) => !ids.has(fault.id))
     this.tasks = this.tasks.filter((fault) => !ids.has(fault.id))
     for (const record of [...this.world.store.of('faults').values()].reverse()) {
       if (!ids.has(record.id)) continue
+
       this.world.store.of('faults').delete(record.id)
       await undoFault(this.ground, record.spec)
     }
@@ -180,12 +184,14 @@ export class Faults {
   /** Applies faults to a request; undefined if none matches. */
   interrupt(request: InterferedRequest): Interruption | undefined {
     if (this.requests.length === 0) return undefined
+
     let merged: Interruption | undefined
     for (const fault of this.requests) {
       const {method, node} = fault.spec
       if (method !== undefined && method.toUpperCase() !== request.method) continue
       if (node !== undefined && node !== request.via) continue
       if (!fault.matchesPath(request.path) || !strike(fault)) continue
+
       merged = {...merged, ...this.interruption(fault.spec)}
     }
 
@@ -259,6 +265,7 @@ export class Faults {
       if (!strike(fault)) continue
       if (fault.spec.kind === 'task-hang') return {kind: 'hang'}
       if (fault.spec.kind === 'task-kill') return {kind: 'kill'}
+
       const [kind, said] = TASK_FAULTS[fault.spec.kind]
       return {kind, text: fault.spec.text ?? said}
     }
@@ -271,8 +278,10 @@ export class Faults {
 function strike(fault: Counted<Occurrences>): boolean {
   const {every = 1, nth = every} = fault.spec
   if (isSpent(fault.spec, fault.hits)) return false
+
   fault.matched++
   if (fault.matched < nth || (fault.matched - nth) % every !== 0) return false
+
   fault.hits++
   return true
 }
@@ -287,6 +296,7 @@ function checkOccurrences({nth = 1, every = 1, times = 1}: Occurrences): void {
       throw new FaultError('usage', `which matches to hit is said with whole numbers from 1 on`)
     }
   }
+
   if (times !== 'always' && (!Number.isInteger(times) || times < 1)) {
     throw new FaultError('usage', 'how many times is a whole number from 1 on, or always')
   }
@@ -298,6 +308,7 @@ function checkRequestFault(spec: RequestFault): void {
   if (spec.kind === 'answer' && jsonOf(spec.data) === undefined) {
     throw new FaultError('usage', 'the data of an answer is JSON')
   }
+
   if (spec.kind !== 'fail' || spec.status === undefined) return
   if (!Number.isInteger(spec.status) || spec.status < 400 || spec.status > 599) {
     throw new FaultError('usage', 'the status of a failure is a number from 400 to 599')

@@ -30,6 +30,7 @@ function segmentTest(segment: string): SegmentTest {
   if (segment === '**') return '**'
   if (segment === '*' || /^\{[^{}]*\}$/.test(segment)) return () => true
   if (!segment.includes('*')) return (text) => text === segment
+
   const source = segment
     .split('*')
     .map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`))

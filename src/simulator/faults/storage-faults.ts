@@ -11,6 +11,7 @@ const REMAINING_SHARE = {truncated: 0.1, 'bit-flip': 1, empty: 0}
 export function takeOffline(world: World, id: string): void {
   const storage = storageOfType(world, id, ['cifs', 'nfs', 'pbs'])
   if (storage.isOffline) throw new FaultError('refused', `storage ${id} is offline already`)
+
   world.store.of('storages').update(id, {isOffline: true, lostAt: world.clock.nowMs()})
 }
 
@@ -32,6 +33,7 @@ export function bringOnline({store}: World, id: string): void {
 export function hang(world: World, id: string): void {
   const storage = storageOfType(world, id, ['cifs', 'dir', 'nfs'])
   if (storage.isHung) throw new FaultError('refused', `storage ${id} hangs already`)
+
   world.store.of('storages').update(id, {isHung: true})
   for (const {node} of world.members()) if (isEnabledOn(storage, node)) world.broadcasts.silence(node)
 }
@@ -40,6 +42,7 @@ export function hang(world: World, id: string): void {
 export function unmount(world: World, id: string): void {
   const storage = storageOfType(world, id, ['dir'])
   if (storage.isUnmounted) throw new FaultError('refused', `storage ${id} is unmounted already`)
+
   swapFilesystem(world, storage)
   world.store.of('storages').update(id, {isUnmounted: true, lostAt: world.clock.nowMs()})
 }
@@ -48,6 +51,7 @@ export function unmount(world: World, id: string): void {
 export function mount(world: World, id: string): void {
   const storage = world.store.of('storages').get(id)
   if (!storage?.isUnmounted) return
+
   swapFilesystem(world, storage)
   world.store.of('storages').update(id, {isUnmounted: undefined, lostAt: undefined})
 }
@@ -61,7 +65,9 @@ function swapFilesystem(world: World, storage: StorageRecord): void {
   const volumes = world.store.of('volumes')
   const vanishing = [...volumes.values()].filter((volume) => volume.storage === storage.storage)
   for (const volume of vanishing) volumes.delete(volumeKey(volume))
+
   for (const volume of appearing) volumes.put(volumeKey(volume), volume)
+
   const hidden = {totalBytes, usedBytes, filesystem: filesystem ?? storage.storage, volumes: vanishing}
   world.store.of('storages').update(storage.storage, {...space, hidden})
 }
@@ -77,6 +83,7 @@ export function damageBackup(
     .filter((volume) => storage === undefined || volume.storage === storage)
     .sort((a, b) => b.ctime - a.ctime)
   if (!newest) throw new FaultError('not-found', `guest ${vmid} has no backup on ${storage ?? 'any storage'}`)
+
   const share = newest.format.startsWith('pbs-') ? 1 : REMAINING_SHARE[damage]
   const size = Math.floor(newest.size * share)
   volumes.update(volumeKey(newest), {damage, size, used: size})
@@ -101,5 +108,6 @@ export function storageOfType(world: World, id: string, types: readonly string[]
       `storage ${id} has the type ${storage.type}, but this fault needs ${types.join(' or ')}`,
     )
   }
+
   return storage
 }

@@ -68,6 +68,7 @@ function verified(world: World, scope: FirewallScope, rule: PropertyRecord, comp
 
   const result: {[key: string]: Json} = {}
   for (const key of RULE_KEYS) if (rule[key] !== undefined) result[key] = rule[key]
+
   checkKind(scope, text, complain)
   const macro = text('macro')
   if (macro !== undefined) {
@@ -80,12 +81,14 @@ function verified(world: World, scope: FirewallScope, rule: PropertyRecord, comp
   const use = (version: number | undefined): void => {
     if (version === undefined) return
     if (ipversion !== undefined && ipversion !== version) die('detected mixed ipv4/ipv6 addresses in rule')
+
     ipversion = version
   }
 
   const proto = text('proto')
   if (proto === 'icmp') use(4)
   if (proto === 'icmpv6' || proto === 'ipv6-icmp') use(6)
+
   checkPorts(text, complain)
   for (const key of ['source', 'dest'] as const) {
     const value = text(key)
@@ -102,6 +105,7 @@ function checkKind(scope: FirewallScope, text: (key: string) => string | undefin
   const action = text('action')
   if (type === undefined) complain('type', 'missing property')
   if (action === undefined) complain('action', 'missing property')
+
   const {environment} = scope
   if (type === 'group') {
     if (environment === 'group') complain('type', 'security groups not allowed')
@@ -132,6 +136,7 @@ function checkPorts(text: (key: string) => string | undefined, complain: Complai
   }
 
   if (text('dport') !== undefined) needsProtocol('dport')
+
   const icmpType = text('icmp-type')
   if (icmpType !== undefined) {
     if (!isIcmp) complain('proto', "missing property - 'icmp-type' requires this property")
@@ -139,6 +144,7 @@ function checkPorts(text: (key: string) => string | undefined, complain: Complai
     if (proto !== undefined && ICMP.has(proto) && ICMP6_ONLY.test(icmpType)) {
       complain('icmp-type', `invalid icmp-type '${icmpType}' for proto '${proto}'`)
     }
+
     if (proto !== undefined && ICMP6.has(proto) && ICMP4_ONLY.test(icmpType)) {
       complain('icmp-type', `invalid icmpv6-type '${icmpType}' for proto '${proto}'`)
     }
@@ -166,6 +172,7 @@ function addressFamily(
   if (/^(?:(?:dc|guest)\/)?[A-Za-z][\w-]+$/.test(value)) {
     const alias = findAlias(world, scope, value)
     if (alias) return Number(alias['ipversion'])
+
     complain(key, `no such alias '${value}'`)
     return undefined
   }
@@ -195,6 +202,7 @@ export function mergedRule(
 ): PropertyRecord {
   const result: {[key: string]: Json} = {}
   for (const [key, value] of Object.entries(rule)) if (value !== undefined) result[key] = value
+
   for (const key of RULE_KEYS) {
     const value = values[key]
     if (value === undefined || value === null) continue
@@ -205,6 +213,7 @@ export function mergedRule(
   for (const key of removed) {
     if (key === 'type' || key === 'action') paramError({delete: `unable to delete required property '${key}'`})
     if (!(RULE_KEYS as readonly string[]).includes(key)) paramError({delete: `no such property '${key}'`})
+
     delete result[key]
   }
 

@@ -47,6 +47,7 @@ function fillTemplate(template: string, params: PermissionContext['params']): st
 /** Normalizes an ACL path; `undefined` if it contains invalid characters. */
 export function normalizeAclPath(text: string): string | undefined {
   if (text === '' || text === '0') return undefined
+
   const squeezed = text.replaceAll(/\/+/g, '/').replace(/\/$/, '')
   const path = squeezed.startsWith('/') ? squeezed : `/${squeezed}`
   return /^[A-Za-z0-9.\-_/]+$/.test(path) ? path : undefined
@@ -68,6 +69,7 @@ function checkPrivileges(
   const held = privilegesOn(path, context)
   const refusal = (what: string): Refusal => permissionDenied(`${path ?? ''}, ${what}`)
   if (any) return privileges.some((privilege) => held.has(privilege)) ? GRANTED : refusal(privileges.join('|'))
+
   const missing = privileges.find((privilege) => !held.has(privilege))
   return missing === undefined ? GRANTED : refusal(missing)
 }
@@ -85,6 +87,7 @@ function checkPerm([, template, privileges, ...rest]: PermissionCheck, context: 
   const options = optionsOf(rest)
   const required = options.get('require_param')
   if (required !== undefined && (context.params[String(required)] ?? undefined) === undefined) return permissionDenied()
+
   const path = normalizeAclPath(fillTemplate(String(template), context.params))
   return checkPrivileges(path, asPrivileges(privileges), Number(options.get('any') ?? 0) === 1, context)
 }
@@ -94,6 +97,7 @@ function checkPermModify([, template]: PermissionCheck, context: PermissionConte
   const path = normalizeAclPath(fillTemplate(String(template), context.params))
   // Invalid paths are refused by the method itself.
   if (path === undefined) return GRANTED
+
   const allocate = {storage: 'Datastore.Allocate', vms: 'VM.Allocate', pool: 'Pool.Allocate'}[
     /^\/(storage|vms|pool)\/.+$/.exec(path)?.[1] ?? ''
   ]
@@ -115,8 +119,10 @@ function checkUserParam([, test]: PermissionCheck, context: PermissionContext): 
     if (typeof found !== 'string') return found
     return context.authuser === found ? GRANTED : permissionDenied()
   }
+
   const problem = userIdProblem(userid, {version: '9.2'})
   if (problem !== undefined) return failed(problem)
+
   const realm = userid.slice(userid.lastIndexOf('@') + 1)
   return checkPrivileges(normalizeAclPath(`/access/realm/${realm}`), ['Realm.AllocateUser'], false, context)
 }
@@ -128,18 +134,24 @@ function checkUserGroup([, privileges, ...rest]: PermissionCheck, context: Permi
   if (groupsParam !== 'create') {
     const found = findUser(context)
     if (typeof found !== 'string') return found
+
     userid = found
   }
+
   const onAllGroups = checkPrivileges('/access/groups', wanted, true, context)
   if (onAllGroups.ok) return GRANTED
+
   const mayManage = (group: string): boolean => checkPrivileges(`/access/groups/${group}`, wanted, true, context).ok
   if (groupsParam !== undefined) {
     const groups = splitList(textOf(context.params['groups']))
     if (groups.length === 0) return onAllGroups
+
     const refused = groups.find((group) => !context.groupExists(group) || !mayManage(group))
     if (refused !== undefined) return permissionDenied(`/access/groups/${refused}, ${wanted.join('|')}`)
   }
+
   if (userid === undefined) return GRANTED
+
   for (const group of context.groupsOf(userid)) if (mayManage(group)) return GRANTED
   return permissionDenied()
 }
@@ -152,12 +164,14 @@ function checkExpression(check: PermissionCheck, context: PermissionContext): Pe
         const result = checkExpression(operand as PermissionCheck, context)
         if (!result.ok) return result
       }
+
       return GRANTED
     case 'or':
       for (const operand of operands) {
         const result = checkAlternative(operand as PermissionCheck, context)
         if (result !== undefined) return result
       }
+
       return permissionDenied()
     case 'perm':
       return checkPerm(check, context)
@@ -182,6 +196,7 @@ function checkAlternative(check: PermissionCheck, context: PermissionContext): P
     const problem = userIdProblem(textOf(context.params['userid']), {version: '9.2'})
     if (problem !== undefined) return failed(problem)
   }
+
   const result = checkExpression(check, context)
   return result.ok || kind === 'and' ? result : undefined
 }

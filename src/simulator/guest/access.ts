@@ -24,6 +24,7 @@ export function checkGuestPrivileges(
   ) {
     return
   }
+
   if (any) call.checkAny(path, ...privileges)
   else call.check(path, ...privileges)
 }
@@ -41,17 +42,21 @@ export function checkVolumeUse(call: Call, vmid: number, file: string): void {
 /** @throws PveError 403 for a NIC on a bridge whose zone the caller may not use */
 export function checkBridgeAccess(call: Call, options: GuestConfig): void {
   if (call.isRootPam) return
+
   for (const [key, value] of Object.entries(options)) {
     if (!/^net\d+$/.test(key)) continue
+
     const properties = parsePropertyString(String(value))
     const bridge = properties.get('bridge')
     if (bridge === undefined) continue
+
     const vnet = call.world.store.of('sdn').get(`vnets/${bridge}`)
     const path = `/sdn/zones/${vnet?.['zone'] === undefined ? 'localnetwork' : String(vnet['zone'])}/${bridge}`
     const tags = [properties.get('tag'), ...(properties.get('trunks')?.split(';') ?? [])].filter(
       (tag) => tag !== undefined,
     )
     if (tags.length === 0) call.check(path, 'SDN.Use')
+
     for (const tag of tags) if (!call.has(path, 'SDN.Use')) call.check(`${path}/${tag}`, 'SDN.Use')
   }
 }

@@ -46,6 +46,7 @@ export function loadGuest(world: World, type: GuestType, node: string, vmid: num
 export function checkVmidUnused(world: World, vmid: number): void {
   const taken = world.store.of('guests').get(vmid)
   if (taken) die(`${guestLabel(taken.type)} ${vmid} already exists on node '${taken.node}'`)
+
   checkVmidAllowed(world, vmid)
 }
 
@@ -88,6 +89,7 @@ function computeDigest({type, config, pending, snapshots}: GuestRecord): string 
  */
 export function checkWritable(world: World, type: GuestType, node: string, vmid: number, upid?: string): void {
   if (world.isQuorate(node)) return
+
   const pid = (upid === undefined ? undefined : world.tasks.get(upid)?.pid) ?? WORKER_PID
   die(`unable to open file '/etc/pve/${configPath(type, node, vmid)}.tmp.${pid}' - Permission denied`)
 }

@@ -31,6 +31,7 @@ export function isHaManaged(
 export function haStatus(world: World, type: GuestType, vmid: number): PropertyRecord {
   const resource = haResource(world, type, vmid)
   if (!resource) return {managed: 0}
+
   const {group} = resource
   const service = world.store.of('haManager').get('manager')?.services[haId(type, vmid)]
   return {managed: 1, state: service?.state ?? null, ...(!isAtLeast(world.release, '9.2') && {group: group ?? null})}

@@ -61,8 +61,10 @@ export function keepingIdentity(current: GuestConfig, next: GuestConfig): GuestC
 export function withRestoredIdentity(call: Call, target: GuestConfig, restored: GuestConfig): GuestConfig {
   const {world} = call
   if (!hasIdentities(world)) return restored
+
   const kept = keepingIdentity(target, restored)
   if (kept !== undefined) return kept
+
   const uid = identityIn(restored)?.uid
   const isTaken = [...world.store.of('guests').values()].some(({config}) => identityIn(config)?.uid === uid)
   if (uid === undefined || isTaken || call.flag('unique') === true) return withNewIdentity(world, restored)
@@ -72,8 +74,10 @@ export function withRestoredIdentity(call: Call, target: GuestConfig, restored: 
 /** @throws PveError 500 if a backup of another guest would overwrite `target` without `allow-identity-mismatch` */
 export function checkIdentity(call: Call, target: GuestRecord, saved: GuestConfig): void {
   if (!hasIdentities(call.world) || call.flag('allow-identity-mismatch') === true) return
+
   const [own, other] = [identityIn(target.config)?.uid, identityIn(saved)?.uid]
   if (own === undefined || other === undefined || own === other) return
+
   const label = target.type === 'qemu' ? 'VM' : 'CT'
   die(
     `backup belongs to another guest: its uid '${other}' differs from uid '${own}' of the existing ${label} ${target.vmid} - use 'allow-identity-mismatch' to overwrite the ${label} anyway`,
@@ -83,6 +87,7 @@ export function checkIdentity(call: Call, target: GuestRecord, saved: GuestConfi
 /** @throws PveError 400 if the request deletes or reverts `meta`. The real wording is not known. */
 export function checkMetaUntouched(call: Call): void {
   if (!hasIdentities(call.world)) return
+
   for (const parameter of ['delete', 'revert']) {
     if (call.list(parameter).includes('meta')) paramError({[parameter]: "option 'meta' is read-only"})
   }

@@ -67,6 +67,7 @@ export function overruling(call: Call, type: GuestRecord['type']): (task: Task) 
   const {world, node, vmid, user} = call
   if (!call.flag('overrule-shutdown')) return () => Promise.resolve()
   if (isHaManaged(call, type, vmid)) paramError({'overrule-shutdown': 'Not applicable for HA resources.'})
+
   const kind = type === 'qemu' ? 'qmshutdown' : 'vzshutdown'
   return async (task) => {
     const waiting = [...world.store.of('tasks').values()].filter(

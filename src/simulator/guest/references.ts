@@ -17,6 +17,7 @@ export function moveToPool(world: World, poolid: string, vmid: number): void {
 export function removeAccess(world: World, type: GuestType, vmid: number): void {
   const acl = world.store.of('acl')
   for (const [key, {path}] of [...acl.entries()]) if (path === `/vms/${vmid}`) acl.delete(key)
+
   removeFromPools(world, vmid)
   world.store.of('firewall').delete(`${type}/${vmid}`)
 }

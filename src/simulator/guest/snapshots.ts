@@ -64,6 +64,7 @@ function storedText({type}: GuestRecord, text: string): string {
  */
 export function checkNewSnapshot(guest: GuestRecord, name: string, isAvailable: () => boolean): void {
   if (isTemplate(guest)) die("you can't take a snapshot if it's a template")
+
   checkLock(guest)
   if (guest.snapshots?.[name]) die(`snapshot name '${name}' already used`)
   if (!isAvailable()) die('snapshot feature is not available')
@@ -100,6 +101,7 @@ export function removeSnapshot(guest: GuestRecord, name: string): Pick<GuestReco
   const rest = Object.entries(guest.snapshots ?? {}).filter(([key]) => key !== name)
   const snapshots = rest.map(([key, snapshot]) => {
     if (snapshot.parent !== name) return [key, snapshot] as const
+
     const {parent: _gone, ...orphan} = snapshot
     return [key, parent === undefined ? orphan : {...orphan, parent}] as const
   })
@@ -110,11 +112,13 @@ export function removeSnapshot(guest: GuestRecord, name: string): Pick<GuestReco
 /** Refuses an impossible rollback; volumes are checked separately. */
 export function checkRollback(guest: GuestRecord, name: string): SnapshotRecord {
   if (isTemplate(guest)) die(`you can't rollback if it's a template`)
+
   const snapshot = snapshotOf(guest, name)
   checkLock(guest)
   if (snapshot.snapstate !== undefined) {
     die(`unable to rollback to incomplete snapshot (snapstate = ${snapshot.snapstate})`)
   }
+
   return snapshot
 }
 
@@ -142,6 +146,7 @@ function volumesIn(config: GuestConfig): readonly string[] {
  */
 export function addUnused(config: GuestConfig, volid: string): GuestConfig {
   for (const [key, value] of Object.entries(config)) if (/^unused\d+$/.test(key) && value === volid) return config
+
   for (let index = 0; index < 256; index++) {
     if (config[`unused${index}`] === undefined) return {...config, [`unused${index}`]: volid}
   }

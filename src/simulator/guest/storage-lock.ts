@@ -17,9 +17,11 @@ const CLUSTER = 'cluster'
 export async function awaitStorageLock(world: World, task: Task, storageId: string): Promise<void> {
   const storage = world.store.of('storages').get(storageId)
   if (!storage || !isShared(storage)) return
+
   for (let attempt = 0; !world.isQuorate(task.node) || world.fileLocks.isHeld(CLUSTER, storageId); attempt++) {
     const reason = world.isQuorate(task.node) ? 'got lock request timeout' : 'no quorum!'
     if (attempt === ATTEMPTS) die(`cfs-lock 'storage-${storageId}' error: ${reason}`)
+
     task.log(`trying to acquire cfs lock 'storage-${storageId}' ...`)
     await task.sleep(1)
   }
@@ -32,5 +34,6 @@ export async function awaitStorageLock(world: World, task: Task, storageId: stri
 export async function awaitDiskRemoval(world: World, task: Task, storageId: string): Promise<void> {
   await awaitStorageLock(world, task, storageId)
   if (world.store.of('storages').get(storageId)?.type !== 'rbd') return
+
   await world.fileLocks.hold(CLUSTER, storageId, {task}, () => task.sleep(RBD_REMOVAL_SECONDS))
 }

@@ -26,6 +26,7 @@ export function checkTags(call: Call, vmid: number, before: string, after: strin
   const now = new Set(listItems(after))
   const changed = [...now].filter((tag) => !old.has(tag)).concat([...old].filter((tag) => !now.has(tag)))
   if (changed.length === 0) return
+
   const {world} = call
   const registered = world.store.of('datacenter').get('options')?.['registered-tags']
   const privileged = new Set(Array.isArray(registered) ? registered.map(String) : listItems(String(registered ?? '')))

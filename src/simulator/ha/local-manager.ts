@@ -35,9 +35,11 @@ export class LocalManagers {
     const {world} = this
     const manager = world.store.of('haManager').get('manager')
     if (!manager) return
+
     const configured = resources(world)
     for (const node of world.members()) {
       if (node.power !== 'on' || !world.isQuorate(node.node)) continue
+
       const mine = Object.entries(manager.services).filter(([, service]) => service.node === node.node)
       const before = world.store.of('haLrm').get(node.node) ?? IDLE
       const mode = manager.maintenance?.includes(node.node) === true ? 'maintenance' : 'active'
@@ -55,6 +57,7 @@ export class LocalManagers {
         results: Object.fromEntries(Object.entries(before.results).filter(([uid]) => known.has(uid))),
       })
       if (state === 'wait_for_agent_lock' || manager.disarm) continue
+
       for (const [sid, service] of mine) {
         const resource = configured.get(sid)
         if (resource) this.carryOut(node.node, resource, service)
@@ -74,9 +77,11 @@ export class LocalManagers {
   private carryOut(node: string, resource: Resource, service: ServiceRecord): void {
     const {uid, state} = service
     if (this.busy.has(uid)) return
+
     const done = this.world.store.of('haLrm').get(node)?.results[uid]
     // a running service is checked again and again, all other orders are carried out once
     if (done && (state !== 'started' || done.exit_code !== 0)) return
+
     const guest = this.world.store.of('guests').get(resource.vmid)
     const isRunning = guest?.run !== undefined && guest.node === node && guest.type === resource.type
     const work = this.workFor(node, resource, service, isRunning)
@@ -84,6 +89,7 @@ export class LocalManagers {
       if (!done && state !== 'error' && state !== 'fence' && state !== 'recovery' && state !== 'stopped') {
         this.report(node, uid, {sid: resource.sid, state, exit_code: 0})
       }
+
       return
     }
 
@@ -145,6 +151,7 @@ export class LocalManagers {
     if (isRunning && !online && !(await this.call(node, `POST ${base}/status/shutdown`, {vmid, forceStop: 1}))) {
       return false
     }
+
     // the HA manager does not check the preconditions
     const params = {vmid, target, force: 1, 'with-local-disks': 1, ...(isRunning && online && {online: 1})}
     return this.call(node, `POST ${base}/migrate`, params)
@@ -154,6 +161,7 @@ export class LocalManagers {
   private async call(node: string, key: string, params: Params): Promise<boolean> {
     const handler = this.routes[key]
     if (!handler) throw new Error(`${key} is not simulated`)
+
     const [method = '', template = ''] = key.split(' ')
     const all = {...params, node}
     const call = new Call({
@@ -169,6 +177,7 @@ export class LocalManagers {
     })
     const upid = await handler(call)
     if (typeof upid !== 'string') return true
+
     await this.world.tasks.ended(upid)
     const status = this.world.tasks.get(upid)?.status
     return status === 'OK' || /^WARNINGS: \d+$/.test(status ?? '')
@@ -177,6 +186,7 @@ export class LocalManagers {
   private report(node: string, uid: string, result: LrmResult): void {
     const record = this.world.store.of('haLrm').get(node)
     if (!record || this.world.store.of('nodes').get(node)?.power !== 'on') return
+
     this.world.store.of('haLrm').put(node, {...record, results: {...record.results, [uid]: result}})
   }
 }

@@ -29,6 +29,7 @@ function electMaster(world: World): ManagerRecord | undefined {
   const able = world.members().filter((node) => node.power === 'on' && world.isQuorate(node.node))
   const isAlive = able.some(({node}) => node === old?.masterNode)
   if (old && (isAlive || (clock.now() - old.timestamp) * clock.pace < LOCK_LIFETIME)) return isAlive ? old : undefined
+
   const next = able[0]
   if (!next) return undefined
   return {timestamp: 0, nodes: {}, seen: {}, services: {}, ...old, masterNode: next.node}
@@ -72,6 +73,7 @@ class Round {
     const commands = this.readCommands()
     const configured = resources(this.world)
     for (const sid of Object.keys(this.services)) if (!configured.has(sid)) delete this.services[sid]
+
     for (const [sid, resource] of configured) {
       if (resource.state === 'ignored') {
         delete this.services[sid]
@@ -117,6 +119,7 @@ class Round {
     const queue = this.world.store.of('haQueue')
     const commands = queue.get('queue')?.commands ?? []
     if (commands.length > 0) queue.delete('queue')
+
     const result = new Map<string, {verb: 'migrate' | 'relocate'; target: string}>()
     for (const command of commands) {
       const [verb, sid = '', target = ''] = command.split(' ')
@@ -124,12 +127,14 @@ class Round {
         const others = this.maintenance.filter((node) => node !== sid)
         if (verb === 'disable-node-maintenance') this.maintenance = others
         else if (this.nodes[sid] === 'online') this.maintenance = [...others, sid]
+
         continue
       }
 
       if (verb === 'arm-ha' || verb === 'disarm-ha') {
         if (verb === 'arm-ha') this.disarm = undefined
         else this.disarm ??= {state: 'disarming', mode: sid}
+
         continue
       }
 
@@ -137,11 +142,13 @@ class Round {
         const configured = this.world.store.of('haResources')
         if (configured.has(sid)) configured.update(sid, {state: 'stopped'})
         if (target !== '') this.stopTimeouts.set(sid, Number(target))
+
         continue
       }
 
       if (!this.world.members().some(({node}) => node === target)) this.nodes[target] ??= 'unknown'
       if (!this.online.includes(target) || this.services[sid]?.node === target) continue
+
       for (const moving of [sid, ...companionsOf(this.world, sid)]) {
         if (this.services[moving]?.node !== target) {
           result.set(moving, {verb: verb === 'relocate' ? 'relocate' : 'migrate', target})
@@ -162,6 +169,7 @@ class Round {
     for (let step = 0; step < MAX_STEPS; step++) {
       const following = this.next(resource, current, command)
       if (following.state === current.state) return following
+
       current = following
     }
 
@@ -185,6 +193,7 @@ class Round {
         if (command && this.present.includes(service.node)) {
           return this.move(resource, {...service, node: resource.node}, command.verb, command.target)
         }
+
         return wantsRun && this.present.includes(service.node)
           ? order({...service, node: resource.node}, 'started')
           : service
@@ -196,6 +205,7 @@ class Round {
         if (!wantsRun) return this.stop(resource, service)
         if (command) return this.move(resource, service, command.verb, command.target)
         if (reported && reported.exit_code !== 0) return this.failed(resource, service)
+
         const {maintenanceNode: left, ...rest} = service
         const here = {...rest, ...(reported && {running: 1 as const, failures: 0})}
         const isLeaving = !this.online.includes(service.node)
@@ -252,6 +262,7 @@ class Round {
   private failed(resource: Resource, service: ServiceRecord): ServiceRecord {
     const failures = (service.failures ?? 0) + 1
     if (failures <= resource.maxRestart) return {...order(service, 'started'), failures}
+
     const relocations = (service.relocations ?? 0) + 1
     const target =
       relocations > resource.maxRelocate
@@ -281,9 +292,11 @@ class Round {
   /** True if a failed node certainly runs no guests any more, because it has rebooted or its lock has expired. */
   private isFenced(node: string): boolean {
     if (this.present.includes(node)) return true
+
     // the lifetime starts when the other nodes notice the failure, and getting the lock takes one more round
     const last = Math.max(this.world.store.of('haLrm').get(node)?.timestamp ?? 0, this.seen[node] ?? 0)
     if ((this.now - last) * this.world.clock.pace < LOCK_LIFETIME + ROUND_SECONDS) return false
+
     this.nodes[node] = 'unknown'
     return true
   }
@@ -293,6 +306,7 @@ class Round {
     const {sid, vmid} = resource
     const node = chooseNode(this.world, resource, this.online, this.others(sid), {})
     if (node === undefined) return order(service, 'recovery')
+
     const guests = this.world.store.of('guests')
     const guest = guests.get(vmid)
     if (guest && guest.node !== node) {

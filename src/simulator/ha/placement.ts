@@ -30,6 +30,7 @@ function wishOf(world: World, resource: Resource): Wish | undefined {
 
   const rule = rulesOf(world, resource.sid).find(({type}) => type === 'node-affinity')
   if (rule === undefined) return undefined
+
   const listed = readNodePriorities(String(rule['nodes'] ?? ''))
   const members = world.members().map(({node}) => node)
   return {
@@ -100,6 +101,7 @@ function withAffinity(
   let result = nodes
   for (const rule of rulesOf(world, sid)) {
     if (rule['type'] !== 'resource-affinity') continue
+
     const others = String(rule['resources'])
       .split(',')
       .filter((other) => other !== sid)

@@ -51,6 +51,7 @@ export function resources({store}: World): ReadonlyMap<string, Resource> {
     const guest = store.of('guests').get(name)
     const type = TYPES[kind]
     if (!guest || !type) continue
+
     const state = String(config['state'] ?? 'started')
     result.set(sid, {
       sid,
@@ -85,5 +86,6 @@ export function verboseState(service: {state: string; running?: 1} | undefined, 
   if (requested === 'started' && (service.state === 'stopped' || (service.state === 'started' && !service.running))) {
     return 'starting'
   }
+
   return service.state
 }

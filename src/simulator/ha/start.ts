@@ -18,6 +18,7 @@ export function startHighAvailability(world: World, routes: Routes): void {
   world.clock.every(ROUND_SECONDS, () => {
     const manager = world.store.of('haManager').get('manager')
     if (world.meta.clusterName === undefined && !manager) return
+
     const hasWork =
       world.store.of('haResources').size > 0 ||
       Object.keys(manager?.services ?? {}).length > 0 ||
@@ -26,6 +27,7 @@ export function startHighAvailability(world: World, routes: Routes): void {
       world.store.of('haQueue').size > 0 ||
       Object.values(manager?.nodes ?? {}).includes('maintenance')
     if (!hasWork && !manager) return
+
     const isDue =
       !manager ||
       world.clock.mode.kind === 'instant' ||
@@ -33,6 +35,7 @@ export function startHighAvailability(world: World, routes: Routes): void {
     // orders of this round are carried out in the next one
     locals.round()
     if (!hasWork || !isDue) return
+
     managerRound(world)
     locals.announce()
   })

@@ -50,6 +50,7 @@ export function success(result: ApiResult | Download, format: Format, texts: Ans
 /** Only frozen objects are cached, because others could change. */
 function dataText(data: Json, texts: AnswerTexts): string {
   if (data === null || typeof data !== 'object' || !Object.isFrozen(data)) return JSON.stringify(data)
+
   let text = texts.get(data)
   if (text === undefined) texts.set(data, (text = JSON.stringify(data)))
   return text
@@ -98,6 +99,7 @@ export function encode(
   acceptEncoding: string | undefined,
 ): {bytes: Buffer; encoding?: string} {
   if (binary !== undefined) return {bytes: binary}
+
   const bytes = Buffer.from(body)
   if (!isGzipped && (bytes.length <= COMPRESS_ABOVE || !/\bgzip\b/.test(acceptEncoding ?? ''))) return {bytes}
   return {bytes: gzipSync(bytes, {level: 1}), encoding: 'gzip'}

@@ -21,8 +21,10 @@ const AT = 'at /usr/share/perl5/PVE/APIServer/AnyEvent.pm line 917.'
 export function decodeForm(text: string): RawParameters {
   const params: RawParameters = {}
   if (text === '') return params
+
   for (const pair of text.split(/[&;]/)) {
     if (pair === '') continue
+
     const [rawKey, rawValue = ''] = pair.split('=')
     const key = decode(rawKey!)
     const value = decode(rawValue)
@@ -37,6 +39,7 @@ export function decodeForm(text: string): RawParameters {
 function decode(text: string): string {
   const blanks = text.replaceAll('+', ' ')
   if (!blanks.includes('%')) return blanks
+
   const bytes = blanks.replaceAll(/%([\dA-Fa-f]{2})/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   )
@@ -49,6 +52,7 @@ export function decodeBody(body: Buffer, contentType: string | undefined): RawPa
   const type = contentType?.split(';', 1)[0]!.trim().toLowerCase() ?? ''
   if (type === '' || type === 'application/x-www-form-urlencoded') return decodeForm(body.toString('utf8'))
   if (type === 'application/json') return decodeJson(body.toString('utf8'))
+
   const reason = `upload 'Content-Type '${contentType}' not implemented`
   throw new HttpError(506, reason, reason)
 }

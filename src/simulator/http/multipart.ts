@@ -26,6 +26,7 @@ export async function receiveUpload(
 ): Promise<{fields: Record<string, string>; upload: Upload}> {
   const boundary = /boundary="?([^";]+)"?/.exec(request.headers['content-type'] ?? '')?.[1]
   if (boundary === undefined) throw malformed()
+
   const reader = new Reader(request, boundary)
   const fields: Record<string, string> = {}
   await reader.start()
@@ -33,10 +34,12 @@ export async function receiveUpload(
   for (;;) {
     const headers = await reader.headers()
     if (headers === undefined) throw malformed()
+
     const disposition = /^content-disposition:\s*form-data;\s*name="?([^";]+)"?(?:;\s*filename="([^"]*)")?/i.exec(
       headers[0] ?? '',
     )
     if (!disposition) throw new HttpError(500, 'upload failed', 'upload failed')
+
     const [, name = '', filename] = disposition
     if (filename !== undefined) {
       if (name !== 'filename') {
@@ -63,6 +66,7 @@ export async function receiveUpload(
 
     const at = FIELDS.indexOf(name)
     if (at <= last || (name === 'checksum' && fields['checksum-algorithm'] === undefined)) throw malformed()
+
     last = at
     fields[name] = await reader.text()
   }
@@ -87,6 +91,7 @@ class Reader {
     const first = `--${this.boundary}\r\n`
     while (this.buffer.length < first.length && (await this.more()));
     if (this.buffer.subarray(0, first.length).toString() !== first) throw malformed()
+
     this.buffer = this.buffer.subarray(first.length)
   }
 
@@ -96,6 +101,7 @@ class Reader {
     while (end === -1) {
       if (this.buffer.length > HEADER_LIMIT) throw malformed()
       if (!(await this.more())) return undefined
+
       end = this.buffer.indexOf('\r\n\r\n')
     }
 
@@ -111,6 +117,7 @@ class Reader {
     await this.content((chunk) => {
       size += chunk.length
       if (size > FIELD_LIMIT) throw malformed()
+
       parts.push(Buffer.from(chunk))
     })
     return Buffer.concat(parts).toString('utf8')
@@ -123,6 +130,7 @@ class Reader {
     let size = 0
     await this.content((chunk) => {
       if (size < HEAD_BYTES) head.push(Buffer.from(chunk))
+
       size += chunk.length
       hash.update(chunk)
     })
@@ -154,6 +162,7 @@ class Reader {
   private async more(): Promise<boolean> {
     const {done, value} = await this.chunks.next()
     if (done) return false
+
     this.buffer = this.buffer.length === 0 ? value : Buffer.concat([this.buffer, value])
     return true
   }

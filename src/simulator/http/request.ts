@@ -23,6 +23,7 @@ export function splitAddress(path: string): Address {
 
 export function decodePath(path: string): string {
   if (!path.includes('%')) return path
+
   try {
     return decodeURIComponent(path)
   } catch {
@@ -32,14 +33,17 @@ export function decodePath(path: string): string {
 
 export function checkProtocol(request: IncomingMessage, method: string): void {
   if (!METHODS.has(method)) throw new HttpError(501, `method '${method}' not available`)
+
   const raw = request.rawHeaders
   if (raw.length / 2 >= MAX_HEADERS) throw new HttpError(400, 'too many http header lines (> 64)')
+
   let bytes = 0
   for (const text of raw) bytes += text.length + 2
   if (bytes > MAX_HEADER_BYTES) throw new HttpError(400, 'http header too large')
   if (request.headers['transfer-encoding'] !== undefined) {
     throw new HttpError(501, 'chunked transfer encoding not supported', 'chunked transfer encoding not supported')
   }
+
   if (!hasBody(method) && Number(request.headers['content-length'] ?? 0) > 0) {
     const reason = `Unexpected content for method '${method}'`
     throw new HttpError(501, reason, reason)
@@ -50,6 +54,7 @@ export function readBody(request: IncomingMessage, limit: number): Promise<Buffe
   if (Number(request.headers['content-length'] ?? 0) > limit) {
     return Promise.reject(new HttpError(501, 'for data too large', 'for data too large'))
   }
+
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     request.on('data', (chunk: Buffer) => chunks.push(chunk))

@@ -148,6 +148,7 @@ export class NodeServer {
       this.listener.close(() => resolve())
     })
     for (const socket of this.sockets) socket.destroy()
+
     await closed
   }
 
@@ -191,6 +192,7 @@ export class NodeServer {
     response.once('finish', () => socket.end())
     await this.serve(request, response, (answer) => {
       if (!WEBSOCKET_PATH.test(splitOnce(request.url ?? '', '?')[0])) return answer
+
       const refusal = handshakeRefusal(request.headers)
       if (refusal !== undefined) {
         return apiFailure(new PveError(501, refusal), 'json', {
@@ -198,7 +200,9 @@ export class NodeServer {
           isProtected: false,
         })
       }
+
       if (answer.status !== 200) return answer
+
       response.detachSocket(socket as net.Socket)
       const {data} = JSON.parse(answer.body) as {data: {port: string}}
       openWebsocket(request, socket, head, this.options.world().consoles.ports.connect(this.node, Number(data.port)))
@@ -268,9 +272,11 @@ export class NodeServer {
     query: string,
   ): Promise<Answer | undefined> {
     if (address.method === 'POST' && UPLOAD_PATH.test(address.path)) return this.answerUpload(request, address, query)
+
     const body = await readBody(request, MAX_BODY)
     const user = this.login(request, address)
     if (typeof user === 'object') return user.refused
+
     const params = {...decodeBody(body, request.headers['content-type']), ...decodeForm(query)}
     return this.call({...address, params, user, found: undefined})
   }
@@ -282,6 +288,7 @@ export class NodeServer {
   ): Promise<Answer | undefined> {
     const user = this.login(request, address, true)
     if (typeof user === 'object') return user.refused
+
     const isMultipart = request.headers['content-type']?.startsWith('multipart/form-data') ?? false
     const world = this.options.world()
     const params: RawParameters = {
@@ -298,6 +305,7 @@ export class NodeServer {
       }
     } catch (error) {
       if (!isMultipart) return apiFailure(error, 'json', {release: world.release, isProtected: false})
+
       // the node refuses the upload before it reads the file, without a message of the API
       const refused = apiFailure(error, 'json', {release: world.release, isProtected: false})
       return {status: refused.status, reason: refused.reason, body: ''}
@@ -313,9 +321,11 @@ export class NodeServer {
   ): Answer | Promise<Answer> {
     const user = this.login(request, call)
     if (typeof user === 'object') return user.refused
+
     const worker = this.workerOf(request.socket)
     const answer = this.call({...call, user, found: undefined, worker: `${this.node} ${worker}`})
     if (!(answer instanceof Promise)) return answer
+
     this.busy[worker]!++
     return answer.finally(() => this.busy[worker]!--)
   }
@@ -335,6 +345,7 @@ export class NodeServer {
   ): string | undefined | {refused: Promise<Answer>} {
     const world = this.options.world()
     if (world.schema.match(method, path)?.method.permissions?.user === 'world') return undefined
+
     try {
       const {authorization, cookie} = request.headers
       const csrfToken = request.headers.csrfpreventiontoken
@@ -370,6 +381,7 @@ export class NodeServer {
     let found: SchemaMatch | undefined
     const fail = (error: unknown): Answer | Promise<Answer> => {
       if (error instanceof HttpError || error instanceof ProxyError) return refusal(error)
+
       const answer = apiFailure(error, format as Format, {
         release: world.release,
         isProtected: found?.method.protected ?? false,
@@ -384,6 +396,7 @@ export class NodeServer {
       if (path.startsWith(HOSTS_PATH)) {
         return answerHostRequest(world, this.options.router, call).then((data) => finish({data}), fail)
       }
+
       found = call.found ?? this.options.router.match(world, call)
       const result = this.options.router.handle(world, {...call, via: this.node}, found)
       return result instanceof Promise ? result.then(finish, fail) : finish(result)
@@ -397,6 +410,7 @@ export class NodeServer {
     const count = (this.requests.get(request.socket) ?? 0) + 1
     this.requests.set(request.socket, count)
     if (answer.status >= 400 || count >= REQUESTS_PER_CONNECTION) response.shouldKeepAlive = false
+
     const headers: http.OutgoingHttpHeaders = {
       'Cache-Control': 'max-age=0',
       Pragma: 'no-cache',
@@ -406,6 +420,7 @@ export class NodeServer {
     }
     if (answer.contentType !== undefined) headers['Content-Type'] = answer.contentType
     if (encoding !== undefined) headers['Content-Encoding'] = encoding
+
     response.writeHead(answer.status, statusText(answer.reason), headers)
     if (truncate) response.write(bytes.subarray(0, bytes.length >> 1), () => request.socket.destroy())
     else response.end(bytes)
@@ -414,6 +429,7 @@ export class NodeServer {
 
 function refuse(error: unknown): Answer {
   if (error instanceof HttpError || error instanceof ProxyError) return refusal(error)
+
   throw error
 }
 

@@ -19,8 +19,10 @@ const LAST = 0x80
 export function handshakeRefusal(headers: IncomingHttpHeaders): string | undefined {
   const upgrade = headers.upgrade?.toLowerCase()
   if (upgrade !== 'websocket') return `unable to upgrade to protocol '${upgrade}'`
+
   const version = headers['sec-websocket-version']
   if (version !== '13') return `unsupported websocket-version '${version ?? ''}'`
+
   const protocols = headers['sec-websocket-protocol']
   if (protocols === undefined) return 'missing websocket-protocol header'
   if (!protocols.split(/[\s,;]+/).includes('binary')) return `unsupported websocket-protocol protocol '${protocols}'`
@@ -135,6 +137,7 @@ class FrameReader {
   private next(): Frame | undefined {
     const {buffer} = this
     if (buffer.length < 2) return undefined
+
     const [first, second] = buffer as unknown as [number, number]
     if ((first & LAST) === 0) throw new Error('received fragmented websocket frame')
     if ((first & 0x70) !== 0) throw new Error('received websocket frame with RSV flags')
@@ -146,13 +149,16 @@ class FrameReader {
     const {length, start} = header
     if (length > MAX_PAYLOAD) throw new Error(`received too large websocket frame (len = ${length})`)
     if (buffer.length < start + 4 + length) return undefined
+
     const opcode = first & 0x0f
     if (![TEXT, BINARY, CLOSE, PING, PONG].includes(opcode)) {
       throw new Error(`received unhandled websocket opcode ${opcode}`)
     }
+
     const mask = buffer.subarray(start, start + 4)
     const payload = Buffer.from(buffer.subarray(start + 4, start + 4 + length))
     for (let at = 0; at < length; at++) payload[at]! ^= mask[at % 4]!
+
     this.buffer = buffer.subarray(start + 4 + length)
     return {opcode, payload}
   }

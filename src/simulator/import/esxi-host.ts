@@ -55,6 +55,7 @@ const DATACENTER = 'ha-datacenter'
  */
 export function withEsxiLogin(world: World, storage: StorageRecord, password: string | undefined): StorageRecord {
   if (storage.type !== 'esxi') return storage
+
   const {activationError: _error, missingOn: _nodes, ...rest} = storage
   const passwordHash = password === undefined ? storage.passwordHash : hashPassword(password)
   const record = {...rest, ...(passwordHash !== undefined && {passwordHash})}
@@ -69,6 +70,7 @@ function loginError(world: World, {config, passwordHash, storage}: StorageRecord
   if (host.isTrusted !== true && config['skip-cert-verification'] !== 1) {
     return 'Failed to verify certificate - add the CA of your ESXi to the system trust store or skip verification'
   }
+
   // The storages of a fixture have no stored password, and need none.
   const isAccepted = passwordHash === undefined || passwordMatches(host.password, passwordHash)
   if (isAccepted && config['username'] === host.username) return undefined

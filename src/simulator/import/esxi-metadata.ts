@@ -11,6 +11,7 @@ import type {World} from '../kernel/world.js'
  */
 export function esxiMetadata(world: World, storage: StorageRecord, volname: string): ImportMetadata {
   if (!volname.endsWith('.vmx')) die(`volume '${volname}' does not look like an importable vm config`)
+
   const vm =
     esxiVms(world, storage).find((candidate) => vmxName(candidate) === volname) ??
     die(`can't open '/run/pve/import/esxi/${storage.storage}/mnt/${volname}' - No such file or directory`)
@@ -31,6 +32,7 @@ export function esxiMetadata(world: World, storage: StorageRecord, volname: stri
     warnings: [],
   }
   if (vm.firmware === 'efi') addUefi(metadata)
+
   addDrives(metadata, vm, storage.storage)
   addController(metadata, vm)
   for (let port = 0; port < (vm.serialPorts ?? 0); port++) {
@@ -51,9 +53,11 @@ function addDrives(metadata: ImportMetadata, vm: EsxiVm, storage: string): void 
   const slots: string[] = []
   for (const drive of drives) {
     if (isNvme(drive.slot)) metadata.warnings.push({type: 'nvme-unsupported', key: drive.slot, value: drive.file})
+
     const volname = driveName(vm, drive)
     // The importer skips this drive without a warning.
     if (volname === undefined) continue
+
     const bus = isNvme(drive.slot) ? 'scsi' : drive.slot.replace(/\d.*/, '')
     const slot = `${bus}${slots.filter((used) => used.startsWith(bus)).length}`
     const volid = `${storage}:${volname}`

@@ -32,9 +32,11 @@ export function descriptorIn(head: Buffer): string | undefined {
       head.toString('utf8', offset + start, offset + start + length).split('\0', 1)[0]!
     const size = Number.parseInt(field(124, 12), 8)
     if (!(size >= 0)) return undefined
+
     const start = offset + TAR_BLOCK
     const isFile = ['', '0'].includes(field(156, 1))
     if (isFile && field(0, 100).endsWith('.ovf')) return head.toString('utf8', start, start + size)
+
     offset = start + Math.ceil(size / TAR_BLOCK) * TAR_BLOCK
   }
 
@@ -73,7 +75,9 @@ export async function ovfMetadata({format, inside, storage, volid}: VolumeRecord
   for (const {file, size, slot} of disks) {
     metadata.disks[slot] = {volid: `${folder}/${file}`, ...(size !== undefined && {size})}
   }
+
   if (disks.length > 0) metadata['create-args']['boot'] = `order=${disks.map(({slot}) => slot).join(';')}`
+
   for (const [index, item] of ofType(RESOURCE.nic).entries()) {
     const model = textOf(item, 'ResourceSubType').toLowerCase()
     metadata.net[`net${index}`] = {model: NIC_MODELS.has(model) ? model : 'e1000'}
@@ -91,8 +95,10 @@ function diskOf(document: Document, item: Element): {slot: string; file: string;
   const reference = all(document, 'File').find((element) => attribute(element, 'id') === attribute(disk, 'fileRef'))
   const controller = all(document, 'Item').find((element) => textOf(element, 'InstanceID') === textOf(item, 'Parent'))
   if (reference === undefined || controller === undefined) return undefined
+
   const file = attribute(reference, 'href')
   if (!/^[\w .+=-]+$/.test(file) || /^\.\.?$/.test(file)) die(`referenced path '${file}' is invalid`)
+
   const unit = /^byte \* (\d+)\^(\d+)$/.exec(attribute(disk, 'capacityAllocationUnits'))
   return {
     slot: `${BUSES[textOf(controller, 'ResourceType')] ?? ''}${textOf(item, 'AddressOnParent')}`,
@@ -103,6 +109,7 @@ function diskOf(document: Document, item: Element): {slot: string; file: string;
 
 async function parse(xml: string | undefined): Promise<Document | undefined> {
   if (xml === undefined) return undefined
+
   const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
   try {
     return new DOMParser({onError: onErrorStopParsing}).parseFromString(xml, 'text/xml')

@@ -32,9 +32,11 @@ export async function importMetadata(
   checkActivation(storage, node)
   if (storage.type === 'esxi') return esxiMetadata(world, storage, volname)
   if (!storageType(storage.type).content.includes('import')) die('storage does not support the importer API')
+
   const {content, format} = parseVolumeName(storage, volname)
   if (content !== 'import') die(`invalid content type '${content}'`)
   if (format !== 'ova' && format !== 'ovf') die('invalid format')
+
   const volid = `${storage.storage}:${volname}`
   return ovfMetadata(findVolume(world, volid, node) ?? die(`volume '${volid}' does not exist`))
 }
@@ -46,6 +48,7 @@ export async function importMetadata(
 export async function foreignDisk(world: World, node: string, source: string): Promise<ForeignDisk | undefined> {
   const volid = splitVolid(source)
   if (volid === undefined) return undefined
+
   const storage = storageOnNode(world, volid.storage, node)
   if (storage.type === 'esxi') {
     checkActivation(storage, node)
@@ -56,12 +59,14 @@ export async function foreignDisk(world: World, node: string, source: string): P
 
   const archive = archiveOf(source)
   if (archive === undefined) return undefined
+
   const volume = findVolume(world, archive, node) ?? die(`volume '${archive}' does not exist`)
   const {disks} = await ovfMetadata(volume)
   const disk = Object.values(disks).find((entry) => entry !== 1 && entry.volid === source)
   if (disk === undefined || disk === 1) {
     return die(`error during extraction: tar: ${source.slice(archive.length + 1)}: Not found in archive`)
   }
+
   const size = disk.size ?? volume.size
   return {size, used: Math.min(size, volume.size), isInArchive: true}
 }
@@ -72,6 +77,7 @@ export async function foreignDisk(world: World, node: string, source: string): P
  */
 export function checkWorkingStorage(call: Call, key: string, source: string): void {
   if (archiveOf(source) === undefined) return
+
   const named = call.text('import-working-storage')
   const storage = storageConfig(call.world, named ?? source.split(':', 1)[0]!)
   if (!hasContent(storage, 'images') || storageType(storage.type).layout !== 'file') {

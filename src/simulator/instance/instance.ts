@@ -85,6 +85,7 @@ export function prepareInstance(
         hint: prose`Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
       })
     }
+
     const {fixture, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
     const pveVersion = request.pveVersion ?? (resume ? record.pveVersion : defaultRelease(fixture))
     const options = {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)}
@@ -111,14 +112,17 @@ function otherThan(
   if (fixture !== undefined && fixture !== record.fixture) {
     return refusal(`with fixture ${record.fixture}`, homelab`simulator reset --name ${name} --fixture ${fixture}`)
   }
+
   const again = (flag: string): Prose =>
     prose`To change that: ${homelab`simulator stop --name ${name}`}, and start it again with ${flag}`
   if (pveVersion !== undefined && pveVersion !== record.pveVersion) {
     return refusal(`as Proxmox VE ${record.pveVersion}`, again(`--pve-version ${pveVersion}`))
   }
+
   if (speed !== undefined && speed !== record.speed) {
     return refusal(`with speed ${record.speed}`, again(`--speed ${speed}`))
   }
+
   return isAsked(offline) ? refusal('with its nodes as they are', offlineCommand(name, offline)) : undefined
 }
 
@@ -207,6 +211,7 @@ function askInstance(stateDir: string, name: string, command: ControlRequest): R
       if (reply === 'refused') return errAsync(notRunning)
       if (reply === 'silent') return failAsync('timeout', `the simulator ${name} does not answer`)
       if (reply.ok) return okAsync(reply)
+
       const hint = prose`See the faults: ${homelab`simulator fault list --name ${name}`}`
       return failAsync(reply.kind ?? 'unexpected', reply.message, command.action === 'fault-clear' ? {hint} : {})
     },
@@ -220,6 +225,7 @@ export function instanceTokenSecret(record: Pick<InstanceRecord, 'fixture' | 'to
 
 function checkFixture(fixture: string | undefined): Failure | undefined {
   if (fixture === undefined) return undefined
+
   try {
     findFixture(fixture)
     return undefined
@@ -254,6 +260,7 @@ function spawnInstance(
       child.send({stateDir, name: files.name, options})
     }).finally(() => child.removeAllListeners())
     if (child.connected) child.disconnect()
+
     child.unref()
     const record = files.read()
     if (!record) throw new Error('it left no record of itself')
@@ -282,6 +289,7 @@ function entryArguments(): string[] {
 
 function lastLine(file: string): string {
   if (!existsSync(file)) return 'without a word'
+
   const lines = readFileSync(file, 'utf8').trim().split('\n')
   return lines.find((line) => /Error: /.test(line)) ?? lines.at(-1) ?? ''
 }
@@ -289,6 +297,7 @@ function lastLine(file: string): string {
 async function endProcess(record: InstanceRecord, pid: number): Promise<void> {
   const reply = await askControl(record.control, {action: 'stop'})
   if (reply !== 'silent' && (await isGone(pid, STOP_MS))) return
+
   // the control port was open, but did not reply: the process of the record hangs
   kill(pid, 'SIGKILL')
   if (!(await isGone(pid, STOP_MS))) throw new Error(`process ${pid} is still there`)
@@ -304,6 +313,7 @@ async function isGone(pid: number, timeoutMs: number): Promise<boolean> {
     }
 
     if (isZombie(pid)) return true
+
     await sleep(POLL_MS)
   }
 

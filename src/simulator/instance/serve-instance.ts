@@ -81,6 +81,7 @@ class ServedInstance implements Serving {
       case 'reset': {
         await this.simulator.reset(request.fixture)
         if (request.fixture !== undefined) this.record = {...this.record, fixture: request.fixture}
+
         break
       }
 

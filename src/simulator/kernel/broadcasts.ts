@@ -120,6 +120,7 @@ export class Broadcasts {
   read(process?: string): number {
     this.catchUp()
     if (process === undefined) return this.now()
+
     const now = this.moment()
     const known = this.readings.get(process)
     if (known !== undefined && now - known < this.lasts(KEEP_MS)) return known
@@ -154,6 +155,7 @@ export class Broadcasts {
     const former = this.former.get(guest.vmid)?.find(({until}) => until > reading)
     const sent = former ? former.guest : guest
     if (!sent) return undefined
+
     const at = Math.min(former?.at ?? Infinity, this.sentAt(sent.node, reading))
     return reading - at < this.lasts(FORGET_MS) ? {guest: sent, at, isOther: former?.isReused ?? false} : undefined
   }
@@ -167,6 +169,7 @@ export class Broadcasts {
     }
 
     for (const guest of this.store.of('guests').values()) if (!shown.has(guest.vmid)) yield guest
+
     for (const {guest, at} of shown.values()) if (guest && at >= this.sentAt(guest.node, reading)) yield guest
   }
 
@@ -216,14 +219,17 @@ export class Broadcasts {
     const former = {guest: at === NEVER ? undefined : guest, at, until: Infinity, isReused: false}
     if (known) known.push(former)
     else this.former.set(vmid, [former])
+
     this.hasten()
   }
 
   private add(storage: string, before: StorageRecord | undefined, after: StorageRecord | undefined): void {
     if (before && after) return
+
     this.catchUp()
     if (after) this.added.set(storage, new Map())
     else this.added.delete(storage)
+
     this.hasten()
   }
 
@@ -231,16 +237,19 @@ export class Broadcasts {
   private count(before: VolumeRecord | undefined, after: VolumeRecord | undefined): void {
     const bytes = (after?.used ?? 0) - (before?.used ?? 0)
     if (bytes === 0) return
+
     this.catchUp()
     const {storage, node = ''} = (after ?? before)!
     const place = `${storage} ${node}`
     for (const {taken} of this.beats.values()) taken.set(place, (taken.get(place) ?? 0) + bytes)
+
     this.hasten()
   }
 
   /** At instant speed, shows the first change soon. */
   private hasten(): void {
     if (!this.isInstant || !this.isUpToDate) return
+
     this.isUpToDate = false
     const next = this.now() + BLINK_MS
     for (const beat of this.beats.values()) if (beat.next !== Infinity) beat.next = next
@@ -249,11 +258,13 @@ export class Broadcasts {
   /** Processes all updates that are due. */
   private catchUp(): void {
     if (this.held) return
+
     const now = this.now()
     let due: Map<string, number> | undefined
     for (const [node, {next}] of this.beats) {
       if (next <= now) (due ??= new Map()).set(node, next + Math.floor((now - next) / this.cycle) * this.cycle)
     }
+
     if (due) this.say(due)
   }
 
@@ -262,7 +273,9 @@ export class Broadcasts {
     for (const [node, at] of nodes) {
       this.beats.set(node, {last: at, before: this.beat(node).last, next: at + this.cycle, taken: new Map()})
     }
+
     for (const sent of this.added.values()) for (const [node, at] of nodes) if (!sent.has(node)) sent.set(node, at)
+
     this.isUpToDate = true
     const now = this.now()
     const guests = this.store.of('guests')
@@ -270,6 +283,7 @@ export class Broadcasts {
       const guest = guests.get(vmid)
       const last = list.at(-1)
       if (guest && last?.until === Infinity) last.until = nodes.get(guest.node) ?? Infinity
+
       // server processes that have not refreshed yet still show replaced values
       const kept = list.filter(
         ({at, until}) => until > now - this.lasts(CYCLE_MS) / 2 && (guest || now - at < this.lasts(FORGET_MS)),

@@ -83,6 +83,7 @@ export class Clock {
     if (this.mode.kind === 'instant' && wait === 'patience') {
       return this.afterReal((seconds * 1000) / PATIENCE_FACTOR, run)
     }
+
     const entry: Entry = {lasting, due: this.internal() + Math.max(0, seconds) * 1000, order: this.order++, run}
     let at = this.queue.length
     while (at > 0 && later(this.queue[at - 1]!, entry)) at--
@@ -164,6 +165,7 @@ export class Clock {
   clear(): void {
     this.queue = this.queue.filter((entry) => entry.lasting)
     for (const timer of this.real) clearTimeout(timer)
+
     this.real.clear()
   }
 
@@ -174,6 +176,7 @@ export class Clock {
     this.wake?.cancel()
     this.wake = undefined
     for (const timer of this.real) clearTimeout(timer)
+
     this.real.clear()
   }
 
@@ -203,6 +206,7 @@ export class Clock {
     if (this.stopped || !next || this.mode.kind === 'stepped') return
     if (this.wake) {
       if (this.wake.due <= next.due) return
+
       this.wake.cancel()
     }
 

@@ -116,6 +116,7 @@ export function openJournal(directory: string, disk: Disk = REAL_DISK): {journal
 
 function readBatches(path: string): {batches: Batch[]; validBytes: number; torn: boolean} {
   if (!existsSync(path)) return {batches: [], validBytes: 0, torn: false}
+
   const text = readFileSync(path, 'utf8')
   const end = text.lastIndexOf('\n') + 1
   const batches = text

@@ -8,6 +8,7 @@ export function methodGaps(routes: Routes, schemas: readonly Schema[]): string {
     for (const {method, template} of schema.methods()) {
       const key = `${method} ${template}`
       if (routes[key]) continue
+
       releases.set(key, [...(releases.get(key) ?? []), schema.version])
     }
   }

@@ -149,6 +149,7 @@ export class Router {
     {status, reason, delay}: {status: number; reason: string; delay: number},
   ): Promise<never> {
     if (delay > 0) await world.clock.sleep(delay, {lasting: true})
+
     throw new ProxyError(status, reason)
   }
 }
@@ -178,6 +179,7 @@ function run(handler: Handler, call: Call): ApiResult | Download | Promise<ApiRe
     if (data !== null && typeof data === 'object' && 'contentType' in data && 'isGzipped' in data) {
       return data as Download
     }
+
     return {
       data: (data ?? null) as Json,
       ...(call.total > 0 && {total: call.total}),
@@ -192,8 +194,10 @@ function run(handler: Handler, call: Call): ApiResult | Download | Promise<ApiRe
 /** The node that executes a forwarded call, or why it cannot be reached (docs/proxmox/cluster.md, "Unknown nodes"). */
 function route(world: World, via: string, name: string): string | {status: number; reason: string; delay: number} {
   if (name === 'localhost') return via
+
   const node = world.store.of('nodes').get(name)
   if (node?.resolves) return world.unreachable(via, node) ?? name
+
   const known = [...world.store.of('nodes').keys()].some(
     (known) => known === name.toLowerCase() || name.startsWith(`${known}.`),
   )

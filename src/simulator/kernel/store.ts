@@ -76,6 +76,7 @@ class MemoryCollection<T> implements Collection<T> {
   update(key: number | string, changes: {readonly [K in keyof T]?: T[K] | undefined}): T {
     const old = this.records.get(String(key))
     if (old === undefined) throw new Error(`no record '${key}' to update`)
+
     const record = {...old} as Record<string, unknown>
     for (const [name, value] of Object.entries(changes)) {
       if (value === undefined) delete record[name]
@@ -124,8 +125,11 @@ export class Store {
   ) {
     let loaded: Loaded | undefined
     if (directory !== undefined) ({journal: this.journal, loaded} = openJournal(directory))
+
     for (const [name, entries] of Object.entries(loaded?.snapshot ?? {})) this.maps.set(name, new Map(entries))
+
     for (const batch of loaded?.batches ?? []) for (const change of batch.w) applyChange(this.maps, change)
+
     this.loadedTime = loaded?.time ?? 0
     this.resumed = this.maps.size > 0
   }
@@ -136,6 +140,7 @@ export class Store {
     if (!collection) {
       let map = this.maps.get(name)
       if (!map) this.maps.set(name, (map = new Map()))
+
       collection = new MemoryCollection(map, (key) => this.mark(name, key))
       this.collections.set(name, collection)
     }
@@ -158,17 +163,21 @@ export class Store {
     this.of(name)
     applyChange(this.maps, [name, key, items, 1])
     if (!this.journal) return
+
     let lists = this.appended.get(name)
     if (!lists) this.appended.set(name, (lists = new Map()))
+
     const list = lists.get(key)
     if (list) list.push(...items)
     else lists.set(key, [...items])
+
     this.schedule()
   }
 
   /** Writes all changes since the last flush. Call it before sending a reply; otherwise it happens at the end of the turn. */
   flush(): void {
     if (!this.journal || this.closed || (this.dirty.size === 0 && this.appended.size === 0)) return
+
     const changes: Change[] = []
     for (const [name, keys] of this.dirty) {
       const map = this.maps.get(name)
@@ -201,6 +210,7 @@ export class Store {
 
   close(): void {
     if (this.closed) return
+
     this.compact()
     this.closed = true
     this.journal?.close()
@@ -213,14 +223,17 @@ export class Store {
   private mark(name: string, key: string): void {
     this.version++
     if (!this.journal) return
+
     let keys = this.dirty.get(name)
     if (!keys) this.dirty.set(name, (keys = new Set()))
+
     keys.add(key)
     this.schedule()
   }
 
   private schedule(): void {
     if (this.scheduled) return
+
     this.scheduled = true
     setImmediate(() => {
       this.scheduled = false

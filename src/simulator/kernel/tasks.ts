@@ -83,10 +83,13 @@ export class Tasks {
     const node = this.store.of('nodes').get(start.node)
     // the node has lost its power while the call was waiting
     if (node?.power === 'off') throw new PveError(596, 'Broken pipe')
+
     const fault = this.fault(start)
     if (fault?.kind === 'unstarted') throw new PveError(500, fault.text)
+
     const pid = (meta?.lastPid ?? 1000) + 1
     if (meta) this.store.of('meta').put('world', {...meta, lastPid: pid})
+
     const starttime = this.clock.now()
     const pstart = Math.max(1, Math.floor((this.clock.nowMs() - (node?.bootedAt ?? 0)) / 10) % 0xf_ff_ff_ff_ff)
     const identity = {
@@ -185,6 +188,7 @@ export class Tasks {
   private cutOff(upid: string, running: Running): void {
     running.dead = true
     for (const timer of running.timers) timer.cancel()
+
     this.running.delete(upid)
   }
 
@@ -214,10 +218,12 @@ export class Tasks {
     try {
       signal.throwIfAborted()
       if (fault?.kind === 'warn') task.warn(fault.text)
+
       await body(task)
       if (fault?.kind === 'kill') running.kill()
       if (fault?.kind === 'hang' && running.waits === 0) await hang(signal)
       if (fault?.kind === 'fail') throw new PveError(500, fault.text)
+
       status = warnings > 0 ? `WARNINGS: ${warnings}` : 'OK'
       log(warnings > 0 ? `TASK WARNINGS: ${warnings}` : 'TASK OK')
     } catch (error) {
@@ -227,6 +233,7 @@ export class Tasks {
     }
 
     if (running.dead) return
+
     this.running.delete(upid)
     const record = this.get(upid)
     if (record) this.store.of('tasks').put(upid, {...record, endtime: this.clock.now(), status})
@@ -269,6 +276,7 @@ export class Tasks {
 function hang(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     if (signal.aborted) reject(signal.reason as Error)
+
     signal.addEventListener('abort', () => reject(signal.reason as Error), {once: true})
   })
 }

@@ -27,6 +27,7 @@ export function formatUpid(parts: UpidParts): string {
 export function parseUpid(text: string): UpidParts | undefined {
   const match = PATTERN.exec(text)
   if (!match) return undefined
+
   const [, node = '', pid = '', pstart = '', starttime = '', type = '', id = '', user = ''] = match
   const number = (digits: string): number => Number.parseInt(digits, 16)
   return {node, pid: number(pid), pstart: number(pstart), starttime: number(starttime), type, id, user}

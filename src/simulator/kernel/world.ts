@@ -80,6 +80,7 @@ export class World {
   derived<R extends object, T>(record: R, derive: (record: R) => T): T {
     let known = this.memo.get(derive as (record: never) => unknown)
     if (!known) this.memo.set(derive as (record: never) => unknown, (known = new WeakMap()))
+
     let value = known.get(record) as T | undefined
     if (value === undefined) known.set(record, (value = derive(record)))
     return value
@@ -102,6 +103,7 @@ export class World {
         version,
       }
     }
+
     const {now, before} = this.answers
     let answer = (now.get(question) ?? before.get(question)) as T | undefined
     if (!answer) now.set(question, (answer = Object.freeze(make())))
@@ -151,6 +153,7 @@ export class World {
   /** True if a node sees another one (or itself) as a member of the cluster. Changes are noticed with a delay. */
   sees(from: string, to: NodeRecord): boolean {
     if (from === to.node) return to.power !== 'off'
+
     const self = this.store.of('nodes').get(from)
     return self !== undefined && this.isInRing(self) && this.isInRing(to)
   }
@@ -200,12 +203,14 @@ export class World {
   /** Why a request cannot be forwarded to another node; undefined if it can. */
   unreachable(from: string, to: NodeRecord): Unreachable | undefined {
     if (from === to.node) return undefined
+
     const refused = {status: 595, reason: 'Connection refused', delay: 0} as const
     if (to.power === 'refusing' || (to.power === 'on' && this.isStarting(to))) return refused
     if (this.reaches(from, to)) return undefined
     if (to.power === 'off' && to.downSince !== undefined && this.secondsLeft(to.downSince, REFUSED_SECONDS) > 0) {
       return refused
     }
+
     return {status: 595, reason: 'No route to host', delay: this.searchSeconds(from, to)}
   }
 
@@ -213,6 +218,7 @@ export class World {
   private searchSeconds(from: string, {node, power, downSince}: NodeRecord): number {
     // After some minutes, the other nodes have forgotten the failed one.
     if (power !== 'off' || !this.broadcasts.knows(node, this.clock.nowMs())) return SEARCH_SECONDS
+
     const search = `${from} ${node} ${downSince}`
     const began = this.searches.get(search) ?? this.clock.nowMs()
     this.searches.set(search, began)
@@ -230,6 +236,7 @@ export class World {
    */
   killNode(name: string, secondsAgo = 0): void {
     if (this.node(name).power === 'off') return
+
     const since = this.clock.nowMs() - secondsAgo * 1000
     this.broadcasts.silence(name)
     this.store.of('nodes').update(name, {power: 'off', downSince: since})
@@ -240,12 +247,14 @@ export class World {
   /** Disconnects a node from all others; it continues to run. */
   cutNode(name: string): void {
     if (!this.node(name).connected) return
+
     this.store.of('nodes').update(name, {connected: false, cutSince: this.clock.nowMs(), joinedSince: undefined})
   }
 
   /** Connects a node to the others again. */
   joinNode(name: string): void {
     if (this.node(name).connected) return
+
     this.store.of('nodes').update(name, {connected: true, cutSince: undefined, joinedSince: this.clock.nowMs()})
   }
 

@@ -31,7 +31,9 @@ const PRIVILEGES: readonly (readonly [RegExp, string])[] = [
  */
 export function checkOptionAccess(call: Call, change: OptionChange): void {
   if (call.isRootPam) return
+
   for (const key of Object.keys(change.set)) checkOption(call, change, key, false)
+
   for (const key of change.remove ?? []) checkOption(call, change, key, true)
 }
 
@@ -69,8 +71,10 @@ function checkOption(call: Call, change: OptionChange, key: string, removed: boo
 function checkMountPoint(call: Call, vmid: number, key: string, value: number | string | undefined): void {
   // a number alone creates a volume of that many GiB on the default storage
   if (/^\d+(?:\.\d+)?$/.test(String(value))) return
+
   const {type, volume} = parseMountPoint(key, value)
   if (type !== 'volume') permissionError(`mount point type ${type} is only allowed for root@pam`)
+
   const storage = NEW_DISK.exec(volume)?.[1]
   if (storage === undefined) checkVolumeUse(call, vmid, volume)
   else call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
@@ -78,6 +82,7 @@ function checkMountPoint(call: Call, vmid: number, key: string, value: number | 
 
 function checkFeatures(call: Call, {vmid, pool, before, set, unprivileged}: OptionChange, removed: boolean): void {
   if (!unprivileged) permissionError('changing feature flags for privileged container is only allowed for root@pam')
+
   const old = parsePropertyString(String(before?.['features'] ?? ''))
   const now = removed ? new Map<string, string>() : parsePropertyString(String(set['features'] ?? ''))
   const changed = new Set(

@@ -81,6 +81,7 @@ export function unpack(
   const errors = tarErrors(archive, hasRoom)
   if (errors.length > 0) {
     for (const line of errors) log(line)
+
     die(`command '${tarCommand(archive.volid, vmid, Number(config['unprivileged'] ?? 0) === 1)}' failed: exit code 2`)
   }
 
@@ -92,6 +93,7 @@ export function unpack(
 function tarErrors(archive: VolumeRecord, hasRoom: boolean): readonly string[] {
   const fatal = 'tar: Error is not recoverable: exiting now'
   if (archiveContents(archive).isBroken) return ['tar: This does not look like a tar archive', fatal]
+
   const damage = damageLine(archive)
   if (damage?.endsWith('crc error')) return [damage, 'tar: Child returned status 1', fatal]
   if (damage !== undefined) return [damage, 'tar: Unexpected EOF in archive', 'tar: Unexpected EOF in archive', fatal]

@@ -48,6 +48,7 @@ export async function cloneContainer(call: Call): Promise<string> {
   const {world, node, vmid} = call
   const pool = call.text('pool')
   if (pool !== undefined) checkPoolExists(call, pool)
+
   const target = cloneTarget(call)
   checkTargetStorage(call, target)
   world.checkQuorum(node)
@@ -84,8 +85,10 @@ function cloneTarget(call: Call): string | undefined {
 function checkTargetStorage(call: Call, target: string | undefined): void {
   const storage = call.text('storage')
   if (storage === undefined) return
+
   storageOnNode(call.world, storage, call.node)
   if (target === undefined) return
+
   const record = storageOnNode(call.world, storage, target)
   if (!isShared(record)) die(`can't clone to non-shared storage '${storage}'`)
 }
@@ -96,14 +99,17 @@ function makePlan(call: Call, newid: number, target: string | undefined): Plan {
   const full = call.flag('full') ?? !isTemplate(source)
   const storage = call.text('storage')
   if (storage !== undefined && !full) die("parameter 'storage' not allowed for linked clones")
+
   const snapname = call.text('snapname')
   const config = snapname === undefined ? source.config : snapshotOf(source, snapname).config
   const mounts = mountPoints(config)
   let uses: 'local' | 'shared' = 'shared'
   for (const [key, mountPoint] of mounts) {
     if (mountPoint.type !== 'volume') die(`unable to clone mountpoint '${key}' (type ${mountPoint.type})`)
+
     const where = storage ?? mountPoint.volume.split(':', 1)[0]!
     if (!isShared(storageConfig(world, where))) uses = 'local'
+
     call.check(`/storage/${where}`, 'Datastore.AllocateSpace')
     if (full) {
       if (source.run && snapname === undefined) {
@@ -127,6 +133,7 @@ function clonedOptions(call: Call, config: GuestConfig): GuestConfig {
   const options: Record<string, number | string> = {}
   for (const [key, value] of Object.entries(config)) {
     if (/^(?:rootfs|mp\d+|unused\d+|lock|parent|template)$/.test(key)) continue
+
     options[key] = /^net\d+$/.test(key) ? withNewAddress(String(value), () => randomMac(call.world)) : value
     if (/^net\d+$/.test(key)) checkBridgeAccess(call, {[key]: options[key]})
   }
@@ -163,6 +170,7 @@ async function run(world: World, task: Task, plan: Plan): Promise<void> {
     if (plan.pool !== undefined) addToPool(world, plan.pool, newid)
   } catch (error) {
     for (const volume of made) freeVolume(world, volumeKey(volume))
+
     world.store.of('guests').delete(newid)
     world.store.of('firewall').delete(`lxc/${newid}`)
     die(`clone failed: ${errorText(error)}`)

@@ -104,6 +104,7 @@ function checkRequest(call: Call): Plan {
   checkSshKeys(call.text('ssh-public-keys'))
   const pool = call.text('pool')
   if (pool !== undefined) checkPoolExists(call, pool)
+
   checkAllocate(call, vmid, pool, replaces)
 
   const options = {...optionsOf(call.params)}
@@ -140,11 +141,13 @@ function checkAllocate(call: Call, vmid: number, pool: string | undefined, repla
   if (call.has(`/vms/${vmid}`, 'VM.Allocate')) return
   if (pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate')) return
   if (replaces && call.has(`/vms/${vmid}`, 'VM.Backup')) return
+
   permissionError()
 }
 
 function checkArchive(call: Call, vmid: number, archive: string, restore: boolean): void {
   if (archive === '-') die('pipe requires cli environment')
+
   const [storage = '', ...rest] = archive.split(':')
   if (rest.length === 0 || !/^[a-z][\w.-]*$/i.test(storage)) {
     if (!call.isRootPam) die('Only root can pass arbitrary filesystem paths.')
@@ -154,6 +157,7 @@ function checkArchive(call: Call, vmid: number, archive: string, restore: boolea
   const wanted = restore ? 'backup' : 'vztmpl'
   const {content} = parseVolumeName(storageConfig(call.world, storage), rest.join(':'))
   if (content !== wanted) die(`unable to use volume ${archive} - content type needs to be '${wanted}'`)
+
   checkVolumeUse(call, vmid, archive)
 }
 
@@ -162,6 +166,7 @@ function wantedMounts(options: GuestConfig, storage: string): GuestConfig {
   const mounts: Record<string, string> = {}
   for (const [key, value] of Object.entries(options)) {
     if (!/^(?:rootfs|mp\d+)$/.test(key)) continue
+
     mounts[key] = /^\d+(?:\.\d+)?$/.test(String(value)) ? `${storage}:${value}` : String(value)
   }
 
@@ -199,6 +204,7 @@ function storedOptions(call: Call, options: GuestConfig): GuestConfig {
   const stored: Record<string, number | string> = {}
   for (const key of Object.keys(options).sort()) {
     if (/^(?:rootfs|mp\d+|unused\d+)$/.test(key)) continue
+
     const value = normalOption(call, key, options[key]!)
     stored[key] = /^net\d+$/.test(key) ? printNetwork(String(value), () => randomMac(call.world)) : value
   }
@@ -211,6 +217,7 @@ function reserve({world, node}: Call, {vmid, replaces}: Plan): void {
   const existing = replaces ? guestOn(world, 'lxc', node, vmid) : undefined
   if (existing) checkLock(existing)
   else checkVmidUnused(world, vmid)
+
   checkWritable(world, 'lxc', node, vmid)
   if (existing) setOptions(world, vmid, {lock: 'create'})
   else world.store.of('guests').put(vmid, {vmid, type: 'lxc', node, config: {lock: 'create'}})
@@ -232,8 +239,10 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
   try {
     const recovered = plan.restore ? recover(call, task, plan) : undefined
     if (old && recovered) checkIdentity(call, old, recovered.contents.config)
+
     const mounts = recovered?.mounts ?? (plan.mounts['rootfs'] === undefined ? defaultMounts(plan) : plan.mounts)
     for (const [, {volume}] of mountPoints(mounts)) await awaitStorageLock(world, task, volume.split(':', 1)[0]!)
+
     const sizes = (key: string): number => {
       if (recovered) return savedBytes(recovered, mounts, key)
       return key === 'rootfs' ? templateBytes(world, plan, node) : 0
@@ -274,6 +283,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     freeVolumes(world, volumes)
     if (isOldGone) world.store.of('guests').delete(vmid)
     else setOptions(world, vmid, {lock: undefined})
+
     throw error
   }
 }
@@ -304,6 +314,7 @@ function recover(call: Call, task: Task, plan: Plan): Recovered {
   checkReadable(world, archive)
   const contents = backupContents(archive)
   if (contents?.type !== 'lxc') die(`archive '${plan.archive}' does not contain a container configuration`)
+
   for (const [key, value] of Object.entries(contents.config)) {
     if (/^net\d+$/.test(key) && plan.options[key] === undefined) checkBridgeAccess(call, {[key]: value})
   }
@@ -312,8 +323,10 @@ function recover(call: Call, task: Task, plan: Plan): Recovered {
   const wasPrivileged =
     plan.replaces && Number(guestOn(world, 'lxc', node, plan.vmid)?.config['unprivileged'] ?? 0) === 0
   if (isAtLeast(world.release, '9.2') && !isUnprivileged && !wasPrivileged) call.check('/', 'Sys.Modify')
+
   const skipped = call.isRootPam ? [] : rawLxcLines(contents.config)
   if (skipped.length > 0) task.warn('skipping custom lxc options, restore manually as root:')
+
   for (const line of skipped) task.log(line)
 
   const options = Object.fromEntries(
@@ -332,6 +345,7 @@ function recoveredMounts(call: Call, {storage}: Plan, {config, disks}: BackupCon
   for (const [key, mountPoint] of mountPoints(config)) {
     if (mountPoint.type !== 'volume') {
       if (!call.isRootPam) die(`restoring '${key}' to ${mountPoint.type} mount is only possible for root`)
+
       mounts[key] = printMountPoint(mountPoint)
       continue
     }
@@ -377,6 +391,7 @@ function finishConfig(
   const contents = unpack(world, source, vmid, base, task.log)
   const arch = String(base['arch'] ?? 'amd64')
   if (base['arch'] === undefined) task.log(`Detected container architecture: ${arch}`)
+
   const ostype = String(base['ostype'] ?? contents.ostype ?? 'unmanaged')
   return {
     memory: DEFAULT_MEMORY,

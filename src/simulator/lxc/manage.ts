@@ -58,6 +58,7 @@ export function destroyContainer(call: Call): string {
 
       await destroyVolumes(world, guest, task)
       if (call.flag('destroy-unreferenced-disks')) await destroyUnreferenced(world, guest, task)
+
       checkWritable(world, 'lxc', node, vmid, task.upid)
       removeAccess(world, 'lxc', vmid)
       if (purge) {
@@ -86,6 +87,7 @@ async function destroyUnreferenced(world: World, {vmid, node}: GuestRecord, task
   for (const volume of [...world.store.of('volumes').values()]) {
     const isDisk = volume.content === 'rootdir' || volume.content === 'images'
     if (volume.vmid !== vmid || !isDisk || (volume.node ?? node) !== node) continue
+
     await awaitStorageLock(world, task, volume.storage)
     freeVolume(world, volumeKey(volume))
   }
@@ -114,6 +116,7 @@ export async function makeTemplate(call: Call): Promise<null> {
 
     if (isTemplate(guest)) die("you can't convert a template to a template")
     if (guest.run) die("you can't convert a CT to template if the CT is running")
+
     call.startTask('vztemplate', vmid, (task) => {
       const current = loadGuest(world, 'lxc', node, vmid)
       for (const [key, {volume}] of mountPoints(current.config)) {
@@ -153,6 +156,7 @@ export function resizeContainer(call: Call): string {
       const volume = findVolume(world, mountPoint.volume, node)
       await awaitStorageLock(world, task, mountPoint.volume.split(':', 1)[0]!)
       if (volume) resizeVolume(world, volumeKey(volume), newSize)
+
       await task.sleep(RESIZE_SECONDS)
       checkWritable(world, 'lxc', node, vmid, task.upid)
       setOptions(world, vmid, {[key]: printMountPoint({...mountPoint, size: newSize})})
@@ -168,6 +172,7 @@ function newSizeOf(call: Call, guest: GuestRecord, volid: string): number {
   const storage = storageOnNode(world, storageId, node)
   const {vmid: owner} = parseVolumeName(storage, volid.slice(storageId.length + 1))
   if (owner !== guest.vmid) die(`can't resize mount point owned by another container (${owner})`)
+
   call.check(`/storage/${storageId}`, 'Datastore.AllocateSpace')
   const current = findVolume(world, volid, node)?.size ?? die(`volume '${volid}' does not exist`)
   const newSize = plus === '+' ? current + asked : asked
@@ -229,6 +234,7 @@ async function moveToStorage(call: Call, task: Task, key: string, storage: strin
   const config = withOptions(current.config, {[key]: printMountPoint({...source, volume: moved.volid})})
   const original = findVolume(world, source.volume, node)
   if (remove && original) freeVolume(world, volumeKey(original))
+
   world.store.of('guests').update(vmid, {config: remove ? config : addUnused(config, source.volume)})
 }
 
@@ -253,6 +259,7 @@ function giveVolume(call: Call, target: number): string {
     checkLock(receiver)
     if (isTemplate(source)) die("Can't move volumes from or to template CT")
     if (isTemplate(receiver)) die("Can't move volumes from or to template CT")
+
     checkDigest(call, source, call.text('digest'))
     checkDigest(call, receiver, call.text('target-digest'))
     if (source.config[key] === undefined) {
@@ -268,10 +275,12 @@ function giveVolume(call: Call, target: number): string {
     if (!volumeHas(world, node, volume, 'rename')) {
       die('Storage does not support moving of this disk to another container')
     }
+
     if (inSnapshots(source, volume)) die(`Can't move a volume used in a snapshot to another container`)
     if (source.run && !key.startsWith('unused')) {
       die(`Cannot move volume '${key}' while the source container is running`)
     }
+
     return {source, receiver}
   }
 

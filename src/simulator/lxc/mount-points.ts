@@ -79,6 +79,7 @@ export function usesVolume(configs: readonly GuestConfig[], volid: string): bool
 export function printNetwork(value: string, newAddress: () => string): string {
   const parts = parsePropertyString(value)
   if (!parts.has('hwaddr')) parts.set('hwaddr', newAddress())
+
   parts.set('type', 'veth')
   return printSorted(undefined, parts, 'name')
 }

@@ -49,6 +49,7 @@ export function optionExists(world: World, key: string): boolean {
   const properties = world.schema.find('PUT', '/nodes/{node}/lxc/{vmid}/config')?.parameters.properties ?? {}
   if (NOT_OPTIONS.has(key)) return false
   if (properties[key] !== undefined && !key.includes('[')) return true
+
   const [, prefix = '', index] = /^([a-z]+)(0|[1-9]\d*)$/.exec(key) ?? []
   return Number(index) < (INDEX_LIMITS[prefix] ?? 0)
 }
@@ -59,6 +60,7 @@ export function optionExists(world: World, key: string): boolean {
  */
 export function normalOption(call: Call, key: string, value: number | string): number | string {
   if (/^(?:rootfs|mp\d+)$/.test(key)) checkContentType(call.world, key, value)
+
   switch (key) {
     case 'nameserver':
       return listItems(String(value)).join(' ')
@@ -80,6 +82,7 @@ function checkContentType(world: World, key: string, value: number | string): vo
   const {type, volume} = parseMountPoint(key, value)
   if (type !== 'volume') return
   if (!volume.includes(':')) die(`unable to parse volume ID '${volume}'`)
+
   const storage = storageConfig(world, volume.split(':', 1)[0]!)
   if (!hasContent(storage, 'rootdir')) {
     die(`storage '${storage.storage}' does not allow content type 'rootdir' (Container)`)
@@ -88,6 +91,7 @@ function checkContentType(world: World, key: string, value: number | string): vo
 
 function checkHookScript(world: World, volid: string, node: string): void {
   if (!/:snippets\//.test(volid)) die(`invalid volume type for hookscript '${volid}'`)
+
   const exists = [...world.store.of('volumes').values()].some(
     (volume) => volume.volid === volid && (volume.node ?? node) === node,
   )

@@ -29,6 +29,7 @@ export async function startContainer(
     if (isTemplate(guest)) die("you can't start a CT if it's a template")
     if (!skiplock && guest.config['lock'] !== 'mounted') checkLock(guest)
     if (guest.run) die(`CT ${vmid} already running`)
+
     await boot(world, guest, task)
   })
 }
@@ -56,6 +57,7 @@ function exitIfBroken(world: World, vmid: number): void {
   const guests = world.store.of('guests')
   const run = guests.get(vmid)?.run
   if (run?.bootFault === undefined) return
+
   world.clock.after(ENTRY_POINT_SECONDS, () => {
     if (guests.get(vmid)?.run?.startedAt === run.startedAt) guests.update(vmid, {run: undefined})
   })
@@ -63,6 +65,7 @@ function exitIfBroken(world: World, vmid: number): void {
 
 function checkInit({behaviour, vmid}: GuestRecord, task: Task): void {
   if (behaviour?.system?.bootFault !== 'init-missing') return
+
   task.log('sync_wait: 34 An error occurred in another process (expected sequence number 7)')
   task.log(`__lxc_start: 2119 Failed to spawn container "${vmid}"`)
   die(`startup for container '${vmid}' failed`)
@@ -80,6 +83,7 @@ function checkHostManaged({config}: GuestRecord): void {
 
 function checkQuotas({config}: GuestRecord): void {
   if (Number(config['unprivileged'] ?? 0) !== 1) return
+
   for (const [, {rest}] of mountPoints(config)) {
     if (rest.get('quota') === '1') die('Quotas are not supported by unprivileged containers.')
   }
@@ -88,6 +92,7 @@ function checkQuotas({config}: GuestRecord): void {
 function checkVolumes(world: World, {config, node}: GuestRecord): void {
   for (const [, {type, volume}] of mountPoints(config)) {
     if (type !== 'volume') continue
+
     storageOnNode(world, volume.split(':', 1)[0]!, node)
     if (!findVolume(world, volume, node)) die(`volume '${volume}' does not exist`)
   }
@@ -98,6 +103,7 @@ function checkBridges(world: World, {config, node, vmid}: GuestRecord, task: Tas
   for (const [key, value] of Object.entries(config)) {
     const bridge = /^net\d+$/.test(key) ? parsePropertyString(String(value)).get('bridge') : undefined
     if (bridge === undefined || hasBridge(world, node, bridge)) continue
+
     task.log(`bridge '${bridge}' does not exist`)
     task.log('run_buffer: 571 Script exited with status 2')
     task.log(`lxc_create_network_priv: 3466 Success - Failed to create network device`)
@@ -118,6 +124,7 @@ export async function stopContainer(
   await withConfigLock(world, {type: 'lxc', node, vmid}, {task}, async () => {
     const guest = loadGuest(world, 'lxc', node, vmid)
     if (!options.skiplock && guest.config['lock'] !== 'mounted') checkLock(guest)
+
     await halt(world, guest, task, options)
   })
 }
@@ -145,6 +152,7 @@ export async function halt(
   }
 
   if (isStopped()) return
+
   const stopped = world.store.of('guests').update(vmid, {run: undefined})
   // `lxc-pve-poststop-hook` applies pending changes
   if (world.isQuorate(node)) world.store.of('guests').put(vmid, takePending(world, stopped))

@@ -38,6 +38,7 @@ export function updateContainer(call: Call): void {
   const remove = call.list('delete')
   const revert = call.list('revert')
   if (Object.keys(set).length + remove.length + revert.length === 0) die('no options specified')
+
   checkMetaUntouched(call)
   checkNames(call, set, remove, revert)
 
@@ -56,6 +57,7 @@ export function updateContainer(call: Call): void {
   const hasErrors = Object.keys(result.errors).length > 0
   // Since November 2024, pve-container reports a failed hotplug before it writes the configuration.
   if (hasErrors && guest.run && isAtLeast(world.release, '8.4')) paramError(result.errors)
+
   const {pending: _old, ...rest} = guest
   world.store.of('guests').put(vmid, {
     ...rest,
@@ -87,16 +89,19 @@ function newPending(
 ): Pending {
   const pending: Pending = {...guest.pending}
   for (const key of revert) delete pending[key]
+
   for (const key of remove) {
     if (guest.config[key] === undefined && (pending[key] ?? undefined) === undefined) continue
     if (REQUIRED.has(key)) die(`unable to delete required option '${key}'`)
     if (key === 'unprivileged') die(`unable to delete read-only option: '${key}'`)
     if (/^(?:unused|mp)\d+$/.test(key)) checkProtection(guest, `can't remove CT ${guest.vmid} drive '${key}'`)
+
     pending[key] = null
   }
 
   for (const key of Object.keys(set).sort()) {
     if (/^(?:rootfs|mp\d+)$/.test(key)) checkProtection(guest, `can't update CT ${guest.vmid} drive '${key}'`)
+
     pending[key] = normalOption(call, key, set[key]!)
   }
 
@@ -135,6 +140,7 @@ function applyPending(
   for (const key of keys) {
     const value = pending[key]!
     if (!may(key, value)) continue
+
     try {
       applied.config =
         value === null ? removed(world, guest, applied.config, key) : changed(world, guest, applied.config, key, value)
@@ -183,11 +189,13 @@ function changed(
     if (guest.run && bridge !== undefined && !hasBridge(world, guest.node, bridge)) {
       die(`bridge '${bridge}' does not exist`)
     }
+
     return {...config, [key]: printNetwork(String(value), () => randomMac(world))}
   }
 
   // `rootfs` is stored as it was sent, even with a wrong size; only `mpN` is checked against its volume
   if (!/^mp\d+$/.test(key)) return {...config, [key]: value}
+
   const mountPoint = parseMountPoint(key, value)
   const old = config[key]
   const next = NEW_DISK.test(mountPoint.volume)
@@ -198,6 +206,7 @@ function changed(
 
 function attached(world: World, guest: GuestRecord, mountPoint: ReturnType<typeof parseMountPoint>): string {
   if (mountPoint.type !== 'volume') return printMountPoint(mountPoint)
+
   const {volume} = mountPoint
   const found = [...world.store.of('volumes').values()].find(
     ({volid, node}) => volid === volume && (node ?? guest.node) === guest.node,
@@ -216,6 +225,7 @@ function withoutUsedUnused(config: GuestConfig): GuestConfig {
 /** Applies all pending changes, when a container stops or starts. */
 export function takePending(world: World, guest: GuestRecord): GuestRecord {
   if (!guest.pending) return guest
+
   const {pending, run: _run, ...stopped} = guest
   return {...stopped, config: applyPending(world, stopped, pending, () => true).config}
 }

@@ -54,12 +54,14 @@ export function currentStatus(world: World, guest: GuestRecord): Entry {
 /** Network interfaces of a running container; null if it is not running on this node. */
 export function interfaces(world: World, guest: GuestRecord | undefined): Json {
   if (!guest?.run) return null
+
   // It is the container's init that sets the addresses, even those of `lo`.
   const {isBootStuck} = guest.run
   const loopback = isBootStuck ? [] : ['127.0.0.1/8', '::1/128']
   const found = [interfaceEntry(world, 'lo', '00:00:00:00:00:00', ...loopback)]
   for (const [key, value] of Object.entries(guest.config)) {
     if (!/^net\d+$/.test(key)) continue
+
     const net = parsePropertyString(String(value))
     const hwaddr = (net.get('hwaddr') ?? '').toLowerCase()
     const ip = net.get('ip')

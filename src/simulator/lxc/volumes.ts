@@ -88,6 +88,7 @@ export function createVolumes(
 /** A mount point with an existing volume, and its real size. */
 function existingVolume(world: World, node: string, mountPoint: MountPoint): MountPoint {
   if (mountPoint.type !== 'volume') return mountPoint
+
   const volume = findVolume(world, mountPoint.volume, node) ?? die(`unable to find volume '${mountPoint.volume}'`)
   return {...mountPoint, size: volume.size}
 }
@@ -103,6 +104,7 @@ export function freeVolumes(world: World, volumes: readonly VolumeRecord[]): voi
 export function destroyVolume(world: World, {node, vmid}: Pick<GuestRecord, 'node' | 'vmid'>, volid: string): boolean {
   const volume = findVolume(world, volid, node)
   if (!volume || (volume.vmid !== undefined && volume.vmid !== vmid)) return false
+
   const clones = linkedClonesOf(world, volume)
   if (clones.length > 0) {
     die(`base volume '${nameOf(volume)}' is still in use by linked cloned`)

@@ -19,6 +19,7 @@ export function containerPrecondition(call: Call): Json {
   const refused: {[key: string]: Json} = {}
   for (const member of world.members()) {
     if (member.node === node) continue
+
     const unavailable = [...storages].filter((storage) => !isUsable(world, storage, member.node))
     if (unavailable.length === 0) allowed.push(member.node)
     else refused[member.node] = {'unavailable-storages': unavailable}

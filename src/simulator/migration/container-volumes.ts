@@ -91,6 +91,7 @@ export async function sendVolume(
     ctime: world.clock.now(),
   }
   for (const line of createdLogLines(world, copy)) task.log(line)
+
   world.store.of('volumes').put(volumeKey(copy), copy)
   const writer = writingTo(world, task, [copy], volume.used / COPY_RATE)
   for (let sent = 0, seconds = 0; sent < volume.used;) {

@@ -43,6 +43,7 @@ export function stay(migration: Migration): void {
 export function arrival({world, node, vmid}: Migration, startedAt: number): RunRecord | undefined {
   const guest = loadVm(world, node, vmid)
   if (!guest.run) return undefined
+
   const {leaving: _left, ...run} = guest.run
   return {...run, startedAt}
 }
@@ -50,6 +51,7 @@ export function arrival({world, node, vmid}: Migration, startedAt: number): RunR
 function note({world, node, vmid}: Migration, leaving: DepartureRecord | undefined): void {
   const guest = world.store.of('guests').get(vmid)
   if (guest?.node !== node || !guest.run) return
+
   const {leaving: _before, ...run} = guest.run
   world.store.of('guests').update(vmid, {run: {...run, ...(leaving && {leaving})}})
 }

@@ -48,6 +48,7 @@ export function migrateContainer(call: Call): string {
   }
 
   if (isHaManaged(call, 'lxc', vmid)) return requestHaMigration(call, 'lxc', vmid, to.node)
+
   const mapStorage = storageMap(call, to.node)
   return call.startTask('vzmigrate', vmid, (task) =>
     migrate(
@@ -116,9 +117,11 @@ async function prepare(migration: ContainerMigration, online: boolean): Promise<
   checkLock(guest)
   if (guest.run && online) die('lxc live migration is currently not implemented')
   if (guest.run && !restart) die('running container can only be migrated in restart mode')
+
   for (const [key, {type, volume, rest}] of mountPoints(guest.config, {unused: true})) {
     if (type !== 'volume') {
       if (rest.get('shared') !== '1') die(`cannot migrate local ${type} mount point '${key}'`)
+
       continue
     }
 
@@ -128,6 +131,7 @@ async function prepare(migration: ContainerMigration, online: boolean): Promise<
   const trouble = await connectionTrouble(migration)
   if (trouble !== undefined) die(trouble)
   if (!guest.run) return false
+
   info(migration, `shutdown CT ${vmid}`)
   await halt(world, guest, task, {shutdown: true, timeout: migration.timeout})
   return true
@@ -136,6 +140,7 @@ async function prepare(migration: ContainerMigration, online: boolean): Promise<
 function checkStorage({world, node, to, mapStorage}: Migration, volid: string): void {
   const storage = storageOnNode(world, volid.split(':', 1)[0]!, node)
   if (!hasContent(storage, 'rootdir')) die(`content type 'rootdir' is not available on storage '${storage.storage}'`)
+
   const other = isShared(storage) ? storage.storage : mapStorage(storage.storage)
   if (!hasContent(storageOnNode(world, other, to.node), 'rootdir')) {
     die(`${volid}: content type 'rootdir' is not available on storage '${other}'`)
@@ -181,6 +186,7 @@ async function finish(migration: ContainerMigration, wasRunning: boolean): Promi
   await task.sleep(UNLOCK_SECONDS)
   setOptions(world, vmid, {lock: undefined})
   if (!wasRunning) return
+
   info(migration, 'start container on target node')
   info(migration, `# ${sshCommand(to)} pct start ${vmid}`)
   const upid = world.tasks.start({node: to.node, type: 'vzstart', id: vmid, user: 'root@pam'}, (task) =>

@@ -52,6 +52,7 @@ export function migrateQemu(call: Call): string {
   checkLock(guest)
   const online = call.flag('online') ?? false
   if (guest.run && !online) die("can't migrate running VM without --online")
+
   const mapStorage = storageMap(call, guest, target)
   if (isHaManaged(call, 'qemu', vmid)) return requestHaMigration(call, 'qemu', vmid, target)
   return call.startTask('qmigrate', vmid, (task) =>
@@ -75,6 +76,7 @@ function storageMap(call: Call, guest: GuestRecord, target: string): (storage: s
   const {world, vmid} = call
   const {map, targets, isIdentity} = readStorageMap(call.list('targetstorage'))
   if (!isIdentity) checkGuestPrivileges(call, vmid, undefined, ['VM.Config.Disk'])
+
   for (const storage of targets) {
     storageConfig(world, storage)
     call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
@@ -118,6 +120,7 @@ async function migrate(migration: VmMigration): Promise<void> {
   })
   await attempt.catch((error: unknown) => {
     if (isLocked) throw error
+
     refuse(migration, errorText(error))
   })
 }
@@ -159,6 +162,7 @@ function abort(migration: VmMigration, phase: number, error: unknown): never {
   info(migration, phase === 1 ? `ERROR: ${text}` : `ERROR: online migrate failure - ${text}`)
   info(migration, `aborting phase ${phase} - cleanup resources`)
   if (phase === 2) info(migration, 'migrate_cancel')
+
   stay(migration)
   const lockError = unlock(world, node, vmid, 'migrate')
   if (lockError !== undefined) info(migration, `ERROR: ${lockError}`)
@@ -180,6 +184,7 @@ async function moveOffline(migration: VmMigration): Promise<void> {
   checkConnection(migration)
   moveConfig(migration, moved, undefined)
   for (const {volume} of local) freeVolume(world, volumeKey(volume))
+
   await task.sleep(UNLOCK_SECONDS)
 }
 
@@ -221,6 +226,7 @@ async function moveOnline(migration: VmMigration, phase: {value: number}): Promi
     await task.sleep(1)
     info(migration, 'ssh tunnel ver 1')
     if (attached.length > 0) await mirrorDisks({...migration, task: writer}, guest, attached, diskPort)
+
     await moveMemory(migration, guest, memoryPort)
     stayBehind(migration, leaving)
     await task.sleep(HANDOVER_SECONDS)
@@ -228,11 +234,13 @@ async function moveOnline(migration: VmMigration, phase: {value: number}): Promi
     if (attached.length > 0) completeMirrors(migration, guest, attached)
   } catch (error) {
     for (const copy of mirrored) freeVolume(world, volumeKey(copy))
+
     throw error
   }
 
   moveConfig(migration, moved, arrival(migration, world.clock.nowMs() - 3000), attached)
   if (attached.length > 0) info(migration, 'stopping NBD storage migration server on target.')
+
   await task.sleep(3)
   for (const {volume} of local) freeVolume(world, volumeKey(volume))
 }
@@ -270,9 +278,11 @@ function moveConfig(
     Object.fromEntries(
       Object.entries(config).map(([key, value]) => {
         if (!isDriveKey(key) && !/^unused\d+$/.test(key) && key !== 'vmstate') return [key, value]
+
         const drive = parseDrive(value)
         const file = moved.get(drive.file)
         if (file === undefined) return [key, value]
+
         const format = /\.(qcow2|raw|vmdk)$/.exec(file)?.[1] ?? 'raw'
         return [key, printDrive(withProperties(drive, withFormat.has(drive.file) ? {format} : {}, file))]
       }),

@@ -36,6 +36,7 @@ export function targetOf(call: Call): NodeRecord {
   const {world, node} = call
   const target = call.required('target')
   if (target === node || target === 'localhost') paramError({target: 'target is local node.'})
+
   world.checkQuorum(node)
   return world.members().find((member) => member.node === target) ?? die(`no such cluster node '${target}'`)
 }
@@ -131,6 +132,7 @@ export async function sendAll(
     }
   } catch (error) {
     for (const copy of copies) freeVolume(migration.world, volumeKey(copy))
+
     throw error
   }
 

@@ -82,6 +82,7 @@ export async function mirrorDisks(
 /** Ends the synchronization of the disks. */
 export function completeMirrors({task}: Migration, guest: GuestRecord, disks: readonly LocalVolume[]): void {
   for (const {volume} of disks) task.log(`drive-${keyOf(guest, volume.volid)}: Completing block job...`)
+
   for (const {volume} of disks) {
     const key = keyOf(guest, volume.volid)
     task.log(`drive-${key}: Completed successfully.`)

@@ -25,6 +25,7 @@ function isLocalDevice(key: string, value: string): boolean {
   if (key === 'ivshmem' || /^parallel\d+$/.test(key)) return true
   if (/^serial\d+$/.test(key)) return value !== 'socket'
   if (!/^(?:hostpci|usb)\d+$/.test(key)) return false
+
   const {head, properties} = parseProperties(value, ['host'])
   return !/^spice$/i.test(head ?? '') && !properties.has('mapping')
 }
@@ -66,6 +67,7 @@ export function vmPrecondition(call: Call): Json {
   const nodes: {[node: string]: Json} = {}
   for (const member of world.members()) {
     if (member.node === node) continue
+
     const missing = unavailableStorages(world, guest, member.node)
     const unmapped = missingMappings(world, guest, member.node)
     nodes[member.node] = {

@@ -54,6 +54,7 @@ export function localVolumes(
 
   for (const {config} of Object.values(guest.snapshots ?? {})) {
     for (const [, drive] of drivesOf(config)) if (isLocal(drive.file)) found.set(drive.file, 'snapshot')
+
     const state = config['vmstate']
     if (state !== undefined && isLocal(String(state))) found.set(String(state), 'snapshot')
   }
@@ -122,6 +123,7 @@ function obstacle(
   if (live && hasSnapshots && !isReplicated && reference !== 'unused') {
     return 'online storage migration not possible if non-replicated snapshot exists'
   }
+
   const refusal = unsendable(type)
   if (refusal !== undefined) return refusal
   if (hasSnapshots && reference !== 'unused' && volume.format !== 'qcow2' && type !== 'zfspool' && type !== 'btrfs') {
@@ -135,6 +137,7 @@ function obstacle(
 export async function sendVolumes(migration: Migration, volumes: readonly LocalVolume[]): Promise<Map<string, string>> {
   const {world, node, vmid} = migration
   if (volumes.length === 0) return new Map()
+
   updateSizes(migration, loadVm(world, node, vmid))
   info(migration, 'copying local disk images')
   return sendAll(
@@ -151,6 +154,7 @@ function updateSizes(migration: Migration, guest: GuestRecord): void {
     const volume = splitVolid(drive.file) && findVolume(world, drive.file, node)
     const size = drive.properties.get('size')
     if (!volume || (isCdrom(drive) && !isCloudInit(drive)) || size === formatDiskSize(volume.size)) continue
+
     info(
       migration,
       `drive '${key}': size of disk '${drive.file}' updated from ${size ?? '0T'} to ${formatDiskSize(volume.size)}`,
@@ -189,6 +193,7 @@ async function sendVolume(migration: Migration, volume: VolumeRecord): Promise<V
   const copy = placeCopy(migration, volume)
   try {
     for (const line of createdLogLines(world, copy)) info(migration, line)
+
     const bytes =
       volume.format === 'qcow2' ? volume.size + (4 + Math.ceil(volume.size / (512 * MIB))) * 64 * 1024 : volume.size
     const seconds = bytes / COPY_RATE

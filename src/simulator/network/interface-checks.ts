@@ -14,7 +14,9 @@ const words = (value: unknown): readonly string[] =>
 /** Refuses interfaces that refer to missing ones. Proxmox VE checks this when it writes the file. */
 export function checkInterfaces(all: Interfaces): void {
   for (const [iface, value] of all) if (value['type'] === 'bond') checkBond(all, iface, value)
+
   for (const [iface, value] of all) if (value['type'] === 'vlan') checkVlan(all, iface, value)
+
   for (const [iface, value] of all) if (value['type'] === 'bridge') checkBridge(all, iface, value)
 }
 
@@ -38,6 +40,7 @@ function checkBond(all: Interfaces, iface: string, bond: Interface): void {
     if (slave['type'] !== 'eth' && slave['type'] !== 'bond') {
       die(`bond '${iface}' - wrong interface type on slave '${name}' ('${String(slave['type'])}' != 'eth or bond')`)
     }
+
     checkMtu(all, iface, name)
   }
 
@@ -52,15 +55,18 @@ function checkVlan(all: Interfaces, iface: string, vlan: Interface): void {
   const named = /^vlan(\d+)$/.exec(iface)?.[1]
   if (inName === undefined && !vlan['vlan-raw-device']) die('missing vlan-raw-device option')
   if (inName === undefined && named === undefined && !vlan['vlan-id']) die('missing vlan-id option')
+
   const parentName = inName ?? String(vlan['vlan-raw-device'])
   const id = Number(tag ?? named ?? vlan['vlan-id'])
   if (id > 4094) die(`vlan '${iface}' - vlan-id ${id} should be <= 4094`)
+
   const parent = all.get(parentName) ?? die(`vlan '${iface}' - unable to find parent '${parentName}'`)
   if (!['bond', 'bridge', 'eth', 'vlan'].includes(String(parent['type']))) {
     die(
       `vlan '${iface}' - wrong interface type on parent '${parentName}' ('${String(parent['type'])}' != 'eth|bond|bridge|vlan' )`,
     )
   }
+
   checkMtu(all, parentName, iface)
 }
 
@@ -72,6 +78,7 @@ function checkBridge(all: Interfaces, iface: string, bridge: Interface): void {
     if (port?.['method'] === 'static' || port?.['method6'] === 'static') {
       die(`iface ${name} - ip address can't be set on interface if bridged in ${iface}`)
     }
+
     checkMtu(all, name, iface)
   }
 }

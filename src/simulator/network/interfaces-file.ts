@@ -41,12 +41,14 @@ function section(iface: string, value: Interface): string {
     const suffix = family === 'inet6' ? '6' : ''
     const method = String(value[`method${suffix}`] ?? 'manual')
     if (index > 0) lines.push('')
+
     lines.push(`iface ${iface} ${family} ${method}`)
     const cidr = value[`cidr${suffix}`]
     const gateway = value[`gateway${suffix}`]
     if (cidr !== undefined) lines.push(`\taddress ${String(cidr)}`)
     if (gateway !== undefined) lines.push(`\tgateway ${String(gateway)}`)
     if (index === 0) lines.push(...optionLines(iface, value))
+
     const comments = value[`comments${suffix}`]
     if (typeof comments === 'string') {
       lines.push(

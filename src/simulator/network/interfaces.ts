@@ -34,6 +34,7 @@ export function interfacesOf(world: World, node: string, view: 'active' | 'next'
   const list: [string, Interface][] = []
   for (const record of world.store.of('network').values()) {
     if (record.node !== node) continue
+
     const shown = view === 'active' || record.pending === undefined ? record.active : record.pending
     if (shown) list.push([record.iface, shown])
   }
@@ -59,6 +60,7 @@ export function stageInterfaces(world: World, node: string, wanted: Interfaces):
 
   for (const record of [...records.values()]) {
     if (record.node !== node || written.has(record.iface)) continue
+
     const key = `${node}/${record.iface}`
     if (record.active) records.put(key, {...record, pending: null})
     else records.delete(key)
@@ -70,6 +72,7 @@ export function revertInterfaces(world: World, node: string): void {
   const records = world.store.of('network')
   for (const record of [...records.values()]) {
     if (record.node !== node || record.pending === undefined) continue
+
     const key = `${node}/${record.iface}`
     if (record.active) records.update(key, {pending: undefined})
     else records.delete(key)
@@ -81,6 +84,7 @@ export function applyInterfaces(world: World, node: string): void {
   const records = world.store.of('network')
   for (const record of [...records.values()]) {
     if (record.node !== node || record.pending === undefined) continue
+
     const key = `${node}/${record.iface}`
     if (record.pending === null) {
       records.delete(key)
@@ -131,13 +135,17 @@ function keptOptions(iface: string, given: Interface, all: Interfaces): Interfac
   kept['type'] = given['type']!
   kept['families'] = given['families'] ?? ['inet']
   for (const key of ['autostart', 'active', 'exists'] as const) if (given[key]) kept[key] = 1
+
   for (const key of ['options', 'options6'] as const) if (Array.isArray(given[key])) kept[key] = given[key]
+
   for (const [address, netmask, cidr, gateway, method, family] of BY_FAMILY) {
     kept[method] = given[method] ?? 'manual'
     if (!(kept['families'] as readonly string[]).includes(family)) continue
+
     // the file has the address and the gateway whatever the method is (`__interface_to_string`)
     keep(gateway)
     if (given[address] === undefined) continue
+
     const length = prefixLength(given[netmask])
     kept[address] = given[address]!
     kept[netmask] = length
@@ -183,6 +191,7 @@ function keepByType(
       keep('bond_mode', 'balance-rr')
       if (['802.3ad', 'balance-xor'].includes(String(kept['bond_mode']))) keep('bond_xmit_hash_policy', 'layer2')
       if (kept['bond_mode'] === 'active-backup') keep('bond-primary')
+
       break
 
     default:

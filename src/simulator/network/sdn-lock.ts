@@ -42,6 +42,7 @@ export function withSdnLock(call: Call, prefix: string, change: () => void): Pro
 export function acquireSdnLock(world: World, allowPending: boolean): string {
   if (!allowPending && hasPendingSdn(world)) die('configuration has pending changes')
   if (lockToken(world) !== undefined) die('configuration is already locked')
+
   const token = randomUUID()
   world.store.of('sdn').put(LOCK, {token})
   return token
@@ -49,5 +50,6 @@ export function acquireSdnLock(world: World, allowPending: boolean): string {
 
 export function releaseSdnLock(world: World, given: string | undefined, force = false): void {
   if (!force) checkToken(world, given)
+
   world.store.of('sdn').delete(LOCK)
 }

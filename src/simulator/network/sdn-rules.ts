@@ -69,9 +69,11 @@ const OPTIONS: {readonly [kind in SdnKind]?: Readonly<Record<string, TypeOptions
 export function checkOptions(kind: SdnKind, type: string, values: PropertyRecord, isNew: boolean): void {
   const options = OPTIONS[kind]?.[type]
   if (!options) return
+
   const known = new Set([...(options.required ?? []), ...options.optional])
   for (const key of Object.keys(values)) if (!known.has(key)) die(`unexpected property '${key}'`)
   if (!isNew) return
+
   for (const key of options.required ?? []) {
     if (values[key] === undefined) die(`missing value for required option '${key}'`)
   }
@@ -86,6 +88,7 @@ export function sdnValues(
   const values: {[key: string]: Json} = {}
   for (const [key, value] of Object.entries(params)) {
     if (value === undefined || value === null || without.includes(key)) continue
+
     const type = properties[key]?.type
     if (type === 'boolean') values[key] = ['0', 'false', ''].includes(String(value)) ? 0 : 1
     else if (type === 'integer') values[key] = Number(value)
@@ -104,10 +107,12 @@ export function checkZone(world: World, id: string, zone: PropertyRecord): void 
   for (const key of ['dns', 'reversedns'] as const) {
     if (missing('dns', zone[key])) paramError({[key]: `${String(zone[key])} don't exist`})
   }
+
   if (zone['dnszone'] !== undefined && zone['dns'] === undefined) paramError({dnszone: 'missing dns server'})
   if (missing('ipams', zone['ipam'])) paramError({ipam: `${String(zone['ipam'])} not existing`})
   if (missing('controllers', zone['controller'])) die(`controller ${String(zone['controller'])} don't exist`)
   if (zone['type'] !== 'evpn') return
+
   for (const [other, value] of sdnObjects(world, 'zones')) {
     if (other !== id && value['vrf-vxlan'] !== undefined && Number(value['vrf-vxlan']) === Number(zone['vrf-vxlan'])) {
       die(`vrf-vxlan ${Number(zone['vrf-vxlan'])} is already declared in zone ${other}`)
@@ -142,6 +147,7 @@ export function checkVnet(world: World, id: string, vnet: PropertyRecord): void 
   if (type === 'evpn' && vnet['vlanaware'] === 1) {
     paramError({vlanaware: "vlanaware option can't be enabled with evpn plugin"})
   }
+
   for (const [other, value] of sdnObjects(world, 'vnets')) {
     if (other !== id && Number(value['tag']) === Number(tag) && value['zone'] === zoneId) {
       paramError({tag: `tag ${Number(tag)} already exist in vnet ${other} in zone ${zoneId}`})
@@ -161,11 +167,13 @@ export function checkSubnet(world: World, cidr: string, subnet: PropertyRecord):
   const vnet = sdnObjects(world, 'vnets').get(vnetId)
   if (!vnet) return paramError({vnet: `${vnetId} don't exist`})
   if (vnet['vlanaware'] === 1) paramError({vnet: "you can't add a subnet on a vlanaware vnet"})
+
   const {gateway} = subnet
   const isPointToPoint = cidr.endsWith('/32')
   if (typeof gateway === 'string' && !isPointToPoint && !isInside(gateway, cidr)) {
     paramError({gateway: `${gateway} is not in subnet ${cidr}`})
   }
+
   for (const range of dhcpRanges(subnet)) {
     for (const key of ['start-address', 'end-address'] as const) {
       if (!isInside(range[key], cidr)) paramError({'dhcp-range': `${key} ${range[key]} is not in subnet ${cidr}`})

@@ -43,6 +43,7 @@ export function commitSdn(world: World): void {
 export function rollbackSdn(world: World): void {
   for (const kind of APPLIED) {
     for (const id of sdnObjects(world, kind).keys()) world.store.of('sdn').delete(`${kind}/${id}`)
+
     for (const [id, value] of runningObjects(world, kind)) world.store.of('sdn').put(`${kind}/${id}`, value)
   }
 }

@@ -12,6 +12,7 @@ import type {Call} from '../kernel/call.js'
 /** Checks the caller's privileges to set or delete options. All other options fail with `only root can set 'x' config`. */
 export function checkOptionAccess(call: Call, vmid: number, pool: string | undefined, keys: readonly string[]): void {
   if (call.isRootPam) return
+
   for (const key of keys) {
     const need = optionPrivileges(key)
     if (need === 'root') die(`only root can set '${key}' config`)
@@ -42,9 +43,11 @@ function checkDevices(
   checkOnVm: (privilege: 'VM.Config.Disk' | 'VM.Config.HWType') => void,
 ): void {
   if (call.isRootPam) return
+
   const hwType = (): void => checkOnVm('VM.Config.HWType')
   for (const [key, value] of Object.entries(options)) {
     if (value === undefined) continue
+
     const text = String(value)
     if (/^serial\d+$/.test(key)) {
       if (text === 'socket') hwType()
@@ -86,6 +89,7 @@ export function checkDriveAccess(
   for (const key of [...DRIVE_KEYS, ...Object.keys(options).filter((key) => /^unused\d+$/.test(key))]) {
     const value = options[key]
     if (value === undefined) continue
+
     const drive = parseDrive(value)
     const volid = splitVolid(drive.file)
     const disk = newDisk(drive)
@@ -120,6 +124,7 @@ function checkImportSource(call: Call, vmid: number, key: string, source: string
   checkVolumeUse(call, vmid, source)
   const volid = splitVolid(source)
   if (!volid) return
+
   const {content, vmid: owner} = parseVolumeName(storageConfig(call.world, volid.storage), volid.volname)
   if (content !== 'images' && content !== 'import') {
     paramError({[key]: `import-from: '${source}' has wrong type '${content}' - needs to be 'images' or 'import'`})
@@ -144,8 +149,10 @@ const REQUIRED_FOR_IMPORT: Readonly<Record<string, readonly string[]>> = {
 export function checkDriveOptions(options: Readonly<Record<string, number | string>>): void {
   for (const [key, value] of Object.entries(options)) {
     if (!isDriveKey(key)) continue
+
     const drive = parseDrive(value)
     if (drive.properties.get('import-from') === undefined) continue
+
     const disk = newDisk(drive)
     if (!disk || disk.gib !== 0) {
       paramError({

@@ -113,15 +113,18 @@ function plan(call: Call, wishes: Wishes, wasRunning: boolean): Plan {
   const guest = loadVm(world, node, vmid)
   checkLock(guest)
   if ((guest.run !== undefined) !== wasRunning) die('unexpected state change')
+
   const snapshot =
     snapname === undefined ? undefined : (guest.snapshots?.[snapname] ?? die(`snapshot '${snapname}' does not exist`))
   const full = wishes.full ?? !isTemplate(guest)
   if (storage !== undefined && !full) die("parameter 'storage' not allowed for linked clones")
   if (format !== undefined && !full) die("parameter 'format' not allowed for linked clones")
+
   const source = snapshot?.config ?? guest.config
   const allShared = checkStorageRights(call, source, storage)
   checkBridgeAccess(call, source)
   if (target !== undefined && !allShared) die(`can't clone VM to node '${target}' (VM uses local storage)`)
+
   // a configuration on another node is only noticed when the new file is written
   const other = world.store.of('guests').get(newid)
   if (other?.type === 'qemu' && other.node === node) die(`unable to create VM ${newid}: config file already exists`)
@@ -135,6 +138,7 @@ function checkStorageRights(call: Call, source: GuestConfig, storage: string | u
   for (const key of DRIVE_KEYS) {
     const value = source[key]
     if (value === undefined) continue
+
     const drive = parseDrive(value)
     const volid = splitVolid(drive.file)
     if (isPlainCdrom(drive)) {
@@ -143,6 +147,7 @@ function checkStorageRights(call: Call, source: GuestConfig, storage: string | u
     } else {
       const id = volid?.storage ?? die(`cannot clone drive '${key}' - no storage ID in '${drive.file}'`)
       if (!isShared(storageConfig(call.world, id))) allShared = false
+
       call.check(`/storage/${storage ?? id}`, 'Datastore.AllocateSpace')
     }
   }
@@ -201,6 +206,7 @@ function clonedOptions(
 
   config['smbios1'] = renewSmbios(config['smbios1'])
   if (config['vmgenid'] !== undefined && config['vmgenid'] !== '0') config['vmgenid'] = newUuid()
+
   config['name'] = name ?? `Copy-of-VM-${source['name'] ?? guest.vmid}`
   if (description !== undefined && description !== '') config['description'] = description
   return {config, drives}
@@ -245,6 +251,7 @@ async function copyVm(
     if (pool !== undefined) moveToPool(world, pool, newid)
   } catch (error) {
     for (const volume of made) freeVolume(world, volumeKey(volume))
+
     world.store.of('firewall').delete(`qemu/${newid}`)
     world.store.of('guests').delete(newid)
     throw new PveError(500, `clone failed: ${errorText(error)}`)
@@ -330,6 +337,7 @@ export function copyFormat(
 ): string {
   const storage = storageConfig(world, storageId)
   if (key === 'tpmstate0') return 'raw'
+
   const formats = validFormats(storage)
   const wish = wanted ?? volume.format
   return formats.includes(wish) ? wish : defaultFormat(storage)
@@ -352,6 +360,7 @@ async function mirror(task: Task, key: string, volume: VolumeRecord, seconds: nu
   const drive = `drive-${key}`
   await mirrorDrive(drive, volume.size, seconds, task)
   if (!isLast) return
+
   task.log('suspend vm')
   await task.sleep(0.1)
   task.log(`${drive}: Cancelling block job`)

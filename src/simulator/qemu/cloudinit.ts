@@ -46,6 +46,7 @@ export function recordChange(
   after: number | string | undefined,
 ): GuestRecord['cloudInit'] | undefined {
   if (!isInData(key) || !cloudInitDrive(guest.config) || before === after) return known
+
   const recorded = known?.[key]
   // null if the drive does not contain the option
   const onDrive = recorded === undefined ? (before ?? null) : recorded
@@ -64,6 +65,7 @@ export function cloudInitEntries(guest: GuestRecord): Json {
   for (const key of LISTED) {
     const value = config[key]
     if (value === undefined || value === '' || added.includes(key)) continue
+
     const old = recorded[key]
     entries.push(old === undefined || old === null ? {key, value} : {key, value: old, pending: value})
   }
@@ -115,6 +117,7 @@ function networkData(world: World, {config, node}: GuestRecord): string {
   for (let index = 0; index < 32; index++) {
     const net = config[`net${index}`]
     if (net === undefined || config[`ipconfig${index}`] === undefined) continue
+
     const {mac} = parseNet(String(net))
     lines.push('    - type: physical', `      name: eth${index}`, `      mac_address: '${(mac ?? '').toLowerCase()}'`)
     const subnets = subnetLines(String(config[`ipconfig${index}`]))
@@ -149,6 +152,7 @@ function addressLines(
   if (address === undefined) return []
   if (address === 'dhcp') return [`      - type: ${dhcp}`]
   if (address === 'auto') return ['      - type: ipv6_slaac']
+
   const [ip = '', prefix = '24'] = address.split('/')
   const rest =
     kind === 'static'

@@ -63,6 +63,7 @@ export async function createQemu(call: Call): Promise<string> {
       )
     } catch (error) {
       if (world.store.of('guests').get(vmid)?.config['lock'] === 'create') world.store.of('guests').delete(vmid)
+
       throw new PveError(500, `${failed} ${errorText(error)}`)
     }
 
@@ -117,6 +118,7 @@ async function build(task: Task, {world, node, vmid, options, pool, defaultStora
     updateVm(world, guest, {config: complete})
   } catch (error) {
     for (const volume of made?.volumes ?? []) freeVolume(world, volumeKey(volume))
+
     throw error
   }
 
@@ -154,6 +156,7 @@ export function checkSshKeys(keys: number | string | undefined): void {
 function checkCreateRights(call: Call, pool: string | undefined, storage: string | undefined): void {
   if (pool !== undefined) checkPoolExists(call, pool)
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
+
   const allowed =
     call.has(`/vms/${call.vmid}`, 'VM.Allocate') || (pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate'))
   if (!allowed) permissionError()
@@ -182,8 +185,10 @@ function checkDriveRights(
 ): void {
   for (const [key, drive] of drivesOf(options)) {
     if (!isDriveKey(key)) continue
+
     const privilege = isCdrom(drive) ? 'VM.Config.CDROM' : 'VM.Config.Disk'
     if (pool !== undefined && call.has(`/pool/${pool}`, privilege)) continue
+
     call.check(`/vms/${call.vmid}`, privilege)
   }
 }

@@ -23,12 +23,15 @@ export function destroyQemu(call: Call): string {
   const {world, node, vmid} = call
   const skiplock = call.flag('skiplock') ?? false
   if (skiplock && !call.isRootPam) paramError({skiplock: 'Only root may use this option.'})
+
   const early = loadVm(world, node, vmid)
   const purge = call.flag('purge') ?? false
   const haManaged = world.store.of('haResources').has(`vm:${vmid}`)
   if (haManaged && !purge) die(`unable to remove VM ${vmid} - used in HA resources and purge parameter not set.`)
+
   checkProtection(early, `can't remove VM ${vmid}`)
   if (!purge) checkReplication(world, vmid)
+
   checkStopped(early)
   return call.startTask('qmdestroy', vmid, (task) =>
     withConfigLock(world, {node, vmid}, {task}, async () => {
@@ -37,15 +40,18 @@ export function destroyQemu(call: Call): string {
       checkProtection(guest, `can't remove VM ${vmid}`)
       if (!skiplock) checkLock(guest)
       if (isTemplate(guest)) checkBases(world, guest)
+
       checkWritable(world, 'qemu', node, vmid, task.upid)
       await task.sleep(DESTROY_SECONDS)
       for (const text of missingDisks(world, guest)) task.log(text)
+
       for (const volume of volumesToFree(world, guest, call.flag('destroy-unreferenced-disks') ?? false)) {
         try {
           await awaitDiskRemoval(world, task, volume.storage)
           freeOwn(world, volume)
         } catch (error) {
           if (task.signal.aborted) throw error
+
           task.warn(`Could not remove disk '${volume.volid}', check manually: ${errorText(error)}`)
         }
       }
@@ -94,6 +100,7 @@ function missingDisks(world: World, {config, node, vmid}: GuestRecord): readonly
     const volid = splitVolid(file)
     const storage = volid && world.store.of('storages').get(volid.storage)
     if (!storage || findVolume(world, file, node)) return []
+
     const name = parseVolumeName(storage, volid.volname)
     // disks of other guests are kept
     if (name.vmid !== vmid) return []
@@ -112,6 +119,7 @@ function volumesToFree(world: World, guest: GuestRecord, unreferenced: boolean):
 
   for (const value of Object.values(guest.pending ?? {})) {
     if (value === null) continue
+
     for (const volume of ownVolumes(world, guest.node, guest.vmid, {unused0: value})) {
       named.set(volumeKey(volume), volume)
     }
@@ -135,9 +143,11 @@ function forget(world: World, vmid: number, purge: boolean): void {
   const {store} = world
   removeAccess(world, 'qemu', vmid)
   if (!purge) return
+
   store.of('haResources').delete(`vm:${vmid}`)
   for (const id of [...store.of('replication').keys()]) {
     if (id.startsWith(`${vmid}-`)) store.of('replication').delete(id)
   }
+
   removeFromJobs(store, vmid)
 }

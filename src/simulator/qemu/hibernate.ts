@@ -22,6 +22,7 @@ export async function hibernateVm(
   await withConfigLock(world, {node, vmid}, {task}, () => {
     const guest = loadVm(world, node, vmid)
     if (!skiplock) checkLock(guest)
+
     requireRunning(guest)
     const date = new Date(world.clock.nowMs()).toISOString().slice(0, 10)
     state = allocateState(world, guest, `suspend-${date}`, task, storage)

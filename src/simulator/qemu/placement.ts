@@ -10,8 +10,10 @@ export function sharedNodes(world: World, guest: GuestRecord): readonly string[]
   let nodes = world.members().map(({node}) => node)
   for (const [, drive] of drivesOf(guest.config)) {
     if (isCdrom(drive) && !isCloudInit(drive)) continue
+
     const storage = world.store.of('storages').get(splitVolid(drive.file)?.storage ?? '')
     if (!storage) continue
+
     nodes = nodes.filter((node) => (isShared(storage) ? isEnabledOn(storage, node) : node === guest.node))
   }
 

@@ -43,6 +43,7 @@ export async function startVm(
   await withConfigLock(world, {node, vmid}, {task}, async () => {
     const guest = loadVm(world, node, vmid)
     if (isTemplate(guest)) die("you can't start a vm if it's a template")
+
     const isSuspended = guest.config['lock'] === 'suspended'
     if (guest.config['lock'] === 'backup' && guest.run) {
       setRun(world, guest, {paused: undefined})
@@ -51,6 +52,7 @@ export async function startVm(
 
     if (!skiplock && !isSuspended) checkLock(guest)
     if (guest.run) die(`VM ${vmid} already running`)
+
     await boot(world, guest, task, fromMemory || guest.config['vmstate'] !== undefined)
   })
 }
@@ -94,6 +96,7 @@ export async function boot(world: World, guest: GuestRecord, task: Task, wakesUp
 async function wakeUp(world: World, guest: GuestRecord, task: Task): Promise<void> {
   const state = guest.config['vmstate']
   if (state === undefined) return
+
   const volume = findVolume(world, String(state), guest.node)
   await task.sleep(Math.min(MAX_RESUME_SECONDS, (volume?.used ?? 0) / 1024 ** 3))
   if (volume && isHibernated(guest)) {
@@ -117,6 +120,7 @@ function checkVolumes(world: World, {config, node}: GuestRecord): void {
   for (const [, drive] of drivesOf(config)) {
     const volid = splitVolid(drive.file)
     if (!volid) continue
+
     const storage = storageOnNode(world, volid.storage, node)
     if (!findVolume(world, drive.file, node)) die(missingVolume(storage, drive.file))
   }
@@ -128,6 +132,7 @@ function checkBridges(world: World, {config, node, vmid}: GuestRecord, task: Tas
     const index = /^net(\d+)$/.exec(key)?.[1]
     const bridge = index === undefined ? undefined : parseNet(String(value)).properties.get('bridge')
     if (bridge === undefined || hasBridge(world, node, bridge)) continue
+
     const scripts = '/usr/libexec/qemu-server/pve-bridge'
     task.log(`bridge '${bridge}' does not exist`)
     task.log(
@@ -142,6 +147,7 @@ function checkBridges(world: World, {config, node, vmid}: GuestRecord, task: Tas
 /** Pauses or resumes a VM. */
 export function setRun(world: World, guest: GuestRecord, {paused}: {readonly paused?: true | undefined}): void {
   if (!guest.run) return
+
   // a process that a migration has left on its source runs again as well
   const {leaving: _left, paused: _before, ...run} = guest.run
   world.store.of('guests').update(guest.vmid, {run: {...run, ...(paused && {paused})}})
@@ -173,6 +179,7 @@ async function stopLocked(
     await task.sleep(STOP_SECONDS)
   } else if (!(await obeys(world, guest, task, shutdownSeconds(guest, timeout)))) {
     if (!force) die('VM quit/powerdown failed - got timeout')
+
     task.log('VM still running - terminating now with SIGTERM')
     await task.sleep(STOP_SECONDS)
   }
@@ -190,6 +197,7 @@ async function obeys(world: World, guest: GuestRecord, task: Task, seconds: numb
   if (isAgentEnabled(guest) && !hasAgent) {
     task.log(`QEMU Guest Agent is not running - VM ${guest.vmid} qga command 'guest-ping' failed - got timeout`)
   }
+
   // Without an agent, the request is a press of the ACPI power button.
   const isDeaf = !hasAgent && Number(guest.config['acpi'] ?? 1) === 0
   const needs = isStuck || isDeaf ? undefined : guest.behaviour?.shutdownSeconds
@@ -214,8 +222,10 @@ export function endRun(world: World, node: string, vmid: number): void {
 export function endRunWithCleanup(world: World, node: string, vmid: number): void {
   const isRunning = () => findVm(world, node, vmid)?.run !== undefined
   if (!isRunning()) return
+
   endRun(world, node, vmid)
   if (Number(world.schema.version) < 9.2) return
+
   world.clock.after(CLEANUP_DELAY_SECONDS, () =>
     lockInBackground(world, node, vmid, async () => {
       if (isRunning()) await world.clock.sleep(CLEANUP_LOCK_SECONDS)
@@ -241,6 +251,7 @@ export async function rebootVm(
   await withConfigLock(world, {node, vmid}, {task}, async () => {
     const guest = requireVm(world, node, vmid)
     if (!guest.run) return
+
     checkLock(guest)
     await stopLocked(world, node, vmid, task, {shutdown: true, force: false, timeout})
     lockInBackground(world, node, vmid, async () => {
@@ -260,6 +271,7 @@ export async function resetVm(world: World, node: string, vmid: number, task: Ta
   await withConfigLock(world, {node, vmid}, {task}, () => {
     const guest = loadVm(world, node, vmid)
     if (!skiplock) checkLock(guest)
+
     requireRunning(guest)
   })
 }
@@ -274,6 +286,7 @@ export async function pauseVm(world: World, node: string, vmid: number, task: Ta
   await withConfigLock(world, {node, vmid}, {task}, () => {
     const guest = loadVm(world, node, vmid)
     if (!skiplock && guest.config['lock'] !== 'backup') checkLock(guest)
+
     requireRunning(guest)
     setRun(world, guest, {paused: true})
   })
@@ -284,6 +297,7 @@ export async function resumeVm(world: World, node: string, vmid: number, task: T
   await withConfigLock(world, {node, vmid}, {task}, () => {
     const guest = loadVm(world, node, vmid)
     if (!skiplock && guest.config['lock'] !== 'backup') checkLock(guest)
+
     requireRunning(guest)
     setRun(world, guest, {paused: undefined})
   })
@@ -296,6 +310,7 @@ export async function resumeVm(world: World, node: string, vmid: number, task: T
 export function unlock(world: World, node: string, vmid: number, lock: string): string | undefined {
   const guest = findVm(world, node, vmid)
   if (guest?.config['lock'] !== lock) return undefined
+
   try {
     updateVm(world, guest, {config: withOptions(guest.config, {lock: null})})
     return undefined

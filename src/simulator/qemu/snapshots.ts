@@ -45,6 +45,7 @@ export function hasFeature(world: World, guest: GuestRecord, feature: Feature, s
   const config = snapname === undefined ? guest.config : snapshotOf(guest, snapname).config
   return snapshotDrives(config).every(([, drive]) => {
     if (feature !== 'snapshot' && isCloudInit(drive)) return true
+
     const volume = findVolume(world, drive.file, guest.node)
     if (!volume) return false
     return volumeSupports(world, volume, feature, snapname)
@@ -64,11 +65,13 @@ export function createSnapshot(call: Call): string {
       const guest = loadVm(world, node, vmid)
       checkNewSnapshot(guest, name, () => hasFeature(world, guest, 'snapshot'))
       if (withState && guest.run) state = allocateState(world, guest, name, task)
+
       updateVm(world, guest, {config: withOptions(guest.config, {lock: 'snapshot'})}, task.upid)
     })
     try {
       const guest = loadVm(world, node, vmid)
       if (state) await saveState(state, guest, task)
+
       for (const [key, drive] of snapshotDrives(guest.config)) {
         task.log(`snapshotting 'drive-${key}' (${drive.file})`)
         await task.sleep(SNAPSHOT_SECONDS)
@@ -86,6 +89,7 @@ export function createSnapshot(call: Call): string {
       updateVm(world, now, addSnapshot(now, name, facts, extra), task.upid)
     } catch (error) {
       if (state) freeVolume(world, volumeKey(state))
+
       unlock(world, node, vmid, 'snapshot')
       throw error
     }
@@ -95,6 +99,7 @@ export function createSnapshot(call: Call): string {
 function logDevice(world: World, task: Task, file: string, name: string): void {
   const {storage, volname} = splitVolid(file)!
   if (storageConfig(world, storage).type !== 'lvmthin') return
+
   task.log(`  Logical volume "snap_${volname}_${name}" created.`)
 }
 
@@ -102,6 +107,7 @@ function logDevice(world: World, task: Task, file: string, name: string): void {
 function stateStorage(world: World, config: GuestConfig): string {
   const configured = config['vmstatestorage']
   if (configured !== undefined) return String(configured)
+
   let shared: string | undefined
   let local: string | undefined
   for (const [, drive] of snapshotDrives(config)) {
@@ -225,6 +231,7 @@ export function rollbackSnapshot(call: Call): string {
 
     const hasState = snapshotOf(loadVm(world, node, vmid), name).vmstate === true
     if (!start && !hasState) return
+
     try {
       await startVm(world, node, vmid, task, {fromMemory: hasState})
     } catch (error) {
@@ -240,6 +247,7 @@ function checkNewest(world: World, guest: GuestRecord, name: string, config: Gue
     const {config: options, type} = storageConfig(world, splitVolid(drive.file)!.storage)
     const isChain = Number(options['snapshot-as-volume-chain'] ?? 0) === 1 && drive.file.endsWith('.qcow2')
     if (type !== 'zfspool' && type !== 'zfs' && !isChain) continue
+
     checkForeignSnapshot(world, guest.vmid, drive.file, name)
     const newer = Object.entries(guest.snapshots ?? {})
       .filter(([other, snapshot]) => other !== name && isAfter(guest, other, name, snapshot.snaptime >= snaptime))

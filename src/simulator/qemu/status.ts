@@ -83,6 +83,7 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
   if (!isAtLeast(world.release, '9.2') || (full && run)) {
     Object.assign(entry, {diskread: usage.diskread, diskwrite: usage.diskwrite})
   }
+
   if (run) entry['pid'] = run.pid
   if (isAtLeast(world.release, '9.2')) {
     entry['memhost'] = run ? Math.floor(usage.mem * 1.1) : 0
@@ -92,6 +93,7 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
   const uid = identityIn(config)?.uid
   if (uid !== undefined) entry['uid'] = uid
   if (template) entry['template'] = 1
+
   for (const key of ['lock', 'tags']) {
     const value = config[key]
     if (value !== undefined && value !== '') entry[key] = value
@@ -110,6 +112,7 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
 function fullEntry(world: World, guest: GuestRecord): Entry {
   const {config, run} = guest
   if (!run) return {qmpstatus: 'stopped'}
+
   const version = qemuVersion(world)
   const machine = parseProperties(String(run.config['machine'] ?? 'pc'), ['type']).head ?? 'pc'
   const chipset = machine.includes('q35') ? 'pc-q35' : 'pc-i440fx'
@@ -158,6 +161,7 @@ export function currentStatus(world: World, guest: GuestRecord): Entry {
   entry['ha'] = haStatus(world, 'qemu', guest.vmid)
   if (isAgentEnabled(guest)) entry['agent'] = 1
   if (/^qxl/.test(parseProperties(String(guest.config['vga'] ?? ''), ['type']).head ?? '')) entry['spice'] = 1
+
   const clipboard = parseProperties(String(guest.config['vga'] ?? ''), ['type']).properties.get('clipboard')
   if (clipboard !== undefined) entry['clipboard'] = clipboard
   return entry

@@ -42,10 +42,12 @@ export async function toBaseImages(world: World, node: string, vmid: number, tas
   for (const [key, drive] of drivesOf(loadVm(world, node, vmid).config)) {
     const volid = splitVolid(drive.file)
     if (isCdrom(drive) || !volid || (only !== undefined && only !== key)) continue
+
     const volume =
       findVolume(world, drive.file, node) ?? die(missingVolume(storageConfig(world, volid.storage), drive.file))
     if (isBaseVolume(volume)) continue
     if (!volumeSupports(world, volume, 'template')) die(`volume '${drive.file}' does not support template/clone`)
+
     await task.sleep(CONVERT_SECONDS)
     const base = renameVolume(world, volumeKey(volume), {name: baseName(volume)})
     setVmOptions(world, node, vmid, {[key]: printDrive(withProperties(drive, {}, base.volid))})

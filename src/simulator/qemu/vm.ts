@@ -68,6 +68,7 @@ export function storeVm(world: World, {vmid}: GuestRecord, changes: Changes): Gu
     (key) => /^unused\d+$/.test(key) && attached.has(parseDrive(guest.config[key]!).file),
   )
   if (again.length === 0) return guest
+
   const config = withOptions(guest.config, Object.fromEntries(again.map((key) => [key, null])))
   return world.store.of('guests').update(vmid, {config})
 }

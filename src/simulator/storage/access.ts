@@ -50,6 +50,7 @@ export function mayAccessVolume(call: Call, address: VolumeAddress): boolean {
     return true
   } catch (error) {
     if (error instanceof PveError) return false
+
     throw error
   }
 }
@@ -57,6 +58,7 @@ export function mayAccessVolume(call: Call, address: VolumeAddress): boolean {
 /** A backup server checks the privileges of the storage's login before it looks for a snapshot. */
 export function requireDeletePrivilege({config, isCreateOnly}: StorageRecord): void {
   if (isCreateOnly !== true) return
+
   const missing = `missing Datastore.Modify|Datastore.Prune on /datastore/${String(config['datastore'])}`
   die(`proxmox-backup-client failed: Error: permission check failed - ${missing}`)
 }

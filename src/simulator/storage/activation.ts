@@ -24,12 +24,14 @@ function activationError(storage: StorageRecord, node: string): string | undefin
   if (storage.waitingForNfsd !== undefined) {
     return `unable to activate storage '${id}' - directory '/mnt/pve/${id}' does not exist or is unreachable`
   }
+
   if (storage.isOffline) {
     if (type !== 'pbs') return `storage '${id}' is not online`
     return `${id}: error fetching datastores - 500 Can't connect to ${config['server']}:${config['port'] ?? 8007} (No route to host)`
   }
 
   if (storage.lacksPassword) return `${id}: error fetching datastores - 401 Unauthorized`
+
   const mountPoint = storage.isUnmounted ? expectedMountPoint(storage) : undefined
   if (mountPoint !== undefined) {
     return `unable to activate storage '${id}' - directory is expected to be a mount point but is not mounted: '${mountPoint}'`

@@ -52,6 +52,7 @@ export function allocateVolume(world: World, request: Allocation): VolumeRecord 
       formats.length === 0 ? `can't allocate space in storage '${storage.storage}'` : `unsupported format '${format}'`,
     )
   }
+
   const names = takenNames(world, storage, request.node)
   const name = request.name ?? freeName(world, storage, request, format, names)
   const volname = layout === 'file' ? `${vmid}/${name}` : name
@@ -119,6 +120,7 @@ function freeName(
   const prefix = request.prefix ?? (format === 'subvol' ? 'subvol' : 'vm')
   const extension = layout === 'file' ? `.${format}` : ''
   if (request.suffix !== undefined) return `${prefix}-${vmid}-${request.suffix}${extension}`
+
   const numbers = new Set<number>()
   for (const volname of taken) {
     const match = DISK_PATTERN.exec(layout === 'file' ? inDirectory(volname, vmid) : volname)
@@ -131,6 +133,7 @@ function freeName(
   for (let number = 0; number < 10_000; number++) {
     if (!numbers.has(number)) return `${prefix}-${vmid}-disk-${number}${extension}`
   }
+
   return die(`unable to allocate an image name for VM ${vmid} in storage '${storage.storage}'`)
 }
 
@@ -151,9 +154,11 @@ function refuseTakenName(storage: StorageRecord, volname: string, name: string):
   if (storageType(storage.type).layout === 'file') {
     die(`disk image '${pathOf(storage, parseVolumeName(storage, volname))}' already exists`)
   }
+
   if (storage.type === 'zfspool') {
     die(`zfs error: cannot create '${storage.config['pool']}/${name}': dataset already exists`)
   }
+
   if (storage.type === 'rbd') die(`error with 'rbd create': rbd: create error: (17) File exists`)
   return die(
     `lvcreate '${storage.config['vgname']}/${name}' error:   Logical Volume "${name}" already exists in volume group "${storage.config['vgname']}"`,

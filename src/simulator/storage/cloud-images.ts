@@ -45,6 +45,7 @@ export function imageDigest(url: string, algorithm: string): string {
 export function checksumListAt(url: string): string | undefined {
   const image = officialImages().find(({checksum}) => checksum.kind === 'list' && checksum.url === url)
   if (image === undefined) return undefined
+
   const algorithm = /sha512/i.test(url) ? 'sha512' : 'sha256'
   return `${imageDigest(image.url, algorithm)}  ${posix.basename(image.url)}\n`
 }

@@ -64,11 +64,14 @@ export function newStorage(world: World, storage: string, type: string, params: 
   const {required, defaultContent, layout, shared} = storageType(type)
   const config = readOptions(type, params)
   if (layout === 'file' && !required.includes('path')) config['path'] ??= `/mnt/pve/${storage}`
+
   for (const option of required) if (params[option] === undefined) die(`missing value for required option '${option}'`)
+
   config['content'] ??= defaultContent.join(',')
   if (type === 'zfspool') config['mountpoint'] ??= `/${config['pool']}`
   if (shared) config['shared'] = 1
   if (config['disable'] === 0) delete config['disable']
+
   const order = Math.max(-1, ...[...world.store.of('storages').values()].map((known) => known.order)) + 1
   const missing = missingOn(world, type, config)
   return {
@@ -105,6 +108,7 @@ export function updatedConfig(
     if (storageType(type).required.includes(option)) die(`unable to delete required option '${option}'`)
     if (kind === 'fixed') die(`unable to delete fixed option '${option}'`)
     if (changes[option] !== undefined) die(`cannot set and delete property '${option}' at the same time!`)
+
     delete next[option]
   }
 
@@ -126,6 +130,7 @@ function missingOn(world: World, type: string, config: PropertyRecord): readonly
   if (option === undefined || config['base'] !== undefined || ['pve', 'rpool'].includes(String(config[option]))) {
     return []
   }
+
   const same = ordered(world).filter((other) => other.config[option] === config[option])
   return [...world.store.of('nodes').keys()].filter((node) => !same.some((other) => isActiveOn(other, node)))
 }
@@ -139,6 +144,7 @@ function space(
   node: string,
 ): Pick<StorageRecord, 'filesystem' | 'totalBytes' | 'usedBytes'> {
   if (type === 'esxi') return {totalBytes: 0, usedBytes: 0}
+
   const place = ['vgname', 'thinpool', 'pool', 'export', 'share', 'datastore', 'server'] as const
   const keys = place.filter((option) => config[option] !== undefined)
   const same =
@@ -158,6 +164,7 @@ function space(
     if (lies) {
       return {totalBytes: lies.totalBytes, usedBytes: lies.usedBytes, filesystem: lies.filesystem ?? lies.storage}
     }
+
     return {totalBytes: rootfsTotalBytes, usedBytes: rootfsUsedBytes, filesystem: 'root'}
   }
 
@@ -176,6 +183,7 @@ function readOptions(type: string, params: Params): {[option: string]: PropertyR
     // Of a key, the configuration has the fingerprint (docs/proxmox/backups.md, "Encryption keys").
     if (option === 'encryption-key') options[option] = keyFingerprint(String(value))
     if (SECRET_OPTIONS.has(option)) continue
+
     const text = Array.isArray(value) ? value.join(',') : String(value)
     options[option] = BOOLEANS.has(option) ? Number(/^(?:1|on|true|yes)$/i.test(text)) : checked(type, option, text)
   }
@@ -197,6 +205,7 @@ function checked(type: string, option: string, value: string): string {
     if (known.length === 0 && !content.includes('none')) {
       die(`storage does not support content type '${wanted[0] ?? ''}'`)
     }
+
     return known.join(',') || 'none'
   }
 
@@ -204,6 +213,7 @@ function checked(type: string, option: string, value: string): string {
   if (option === 'path' && noun === 'directory' && !/^[-/\w.@]+$/.test(value)) {
     die(`illegal path for directory storage: ${value}`)
   }
+
   if (option === 'path') return value.replace(/(?<=.)\/+$/, '')
   if (option === 'nodes') return listItems(value).join(',')
   return value

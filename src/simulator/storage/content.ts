@@ -21,6 +21,7 @@ const VERIFICATION_BYTES = 72
 /** The present content type of a volume: disks belong to VMs, unless their owner is a container. */
 function contentOf(world: World, volume: VolumeRecord): string {
   if (volume.content !== 'images' && volume.content !== 'rootdir') return volume.content
+
   const owner = volume.vmid === undefined ? undefined : world.store.of('guests').get(volume.vmid)
   if (!owner) return volume.content
   return owner.type === 'lxc' ? 'rootdir' : 'images'
@@ -68,6 +69,7 @@ function listEntry(storage: StorageRecord, volume: VolumeRecord, content: string
   }
 
   if (content !== 'backup') return base
+
   const {name} = parseVolumeName(storage, volid.slice(storage.storage.length + 1))
   const entry = {
     ...base,
@@ -101,6 +103,7 @@ function serverFacts({config}: StorageRecord, volume: VolumeRecord): Entry {
 
 function imageFacts(storage: StorageRecord, volume: VolumeRecord): Entry {
   if (storageType(storage.type).layout === 'file') return {used: volume.used, parent: linkedBase(volume) ?? null}
+
   const base = volume.parent === undefined ? undefined : volume.parent.slice(volume.parent.indexOf(':') + 1)
   const name = volume.volid.split(/[:/]/).at(-1)!
   const parent = base === undefined ? null : `${base}@__base__`

@@ -34,12 +34,14 @@ export async function fetchUrl(
 ): Promise<Fetched> {
   const image = imageAt(url)
   if (image) return {size: image.fileBytes, digest: imageDigest(url, algorithm), head: Buffer.alloc(0)}
+
   const response = await open(url, 'GET', signal)
   const hash = createHash(algorithm)
   const head: Buffer[] = []
   let size = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {
     if (size < HEAD_BYTES) head.push(chunk)
+
     hash.update(chunk)
     size += chunk.length
   }
@@ -51,6 +53,7 @@ export async function fetchUrl(
 export async function headUrl(url: string): Promise<UrlHeaders> {
   const image = imageAt(url)
   if (image) return {size: image.fileBytes, mimetype: 'application/octet-stream', filename: posix.basename(url)}
+
   const response = await withTimeLimit(TIMEOUT_MS, (signal) => open(url, 'HEAD', signal))
   response.resume()
   const {'content-length': length, 'content-type': type, 'content-disposition': disposition} = response.headers
@@ -75,11 +78,13 @@ function open(text: string, method: 'GET' | 'HEAD', signal: AbortSignal): Promis
         : `wget: unable to resolve host address '${hostname}'`,
     )
   }
+
   if (protocol !== 'http:') throw new PveError(500, `ERROR: cannot verify ${hostname}'s certificate`)
   return new Promise((resolve, reject) => {
     const call = request(url, {method, signal}, (response) => {
       const {statusCode = 0, statusMessage = ''} = response
       if (statusCode === 200) return resolve(response)
+
       response.resume()
       reject(new PveError(500, `ERROR ${statusCode}: ${statusMessage}.`))
     })

@@ -40,6 +40,7 @@ export function fileTarget(
 ): FileTarget {
   const storage = storageOnNode(world, id, node)
   if (storageType(storage.type).layout !== 'file') die(`can't ${verb} to storage type '${storage.type}'`)
+
   const name = normalFilename(filename)
   if (!EXTENSIONS[content]?.test(name)) {
     paramError({filename: content === 'import' ? 'invalid filename or wrong extension' : 'wrong file extension'})

@@ -21,6 +21,7 @@ export function workerGate(call: Call): Promise<never> | undefined {
   if (blockedWorkers + waiting.length < WORKERS && !startWaitingForNfsd(call)) {
     const hung = storages.filter((storage) => storage.isHung)
     if (!hung.some((storage) => isEnabledOn(storage, node) && touches(call, storage))) return undefined
+
     world.store.of('nodes').update(node, {blockedWorkers: blockedWorkers + 1})
   }
 
@@ -32,10 +33,12 @@ export function workerGate(call: Call): Promise<never> | undefined {
 /** Without nfsd, only a node's first listing blocks a worker. Later ones fail when they activate the storage. */
 function startWaitingForNfsd(call: Call): boolean {
   if (call.template !== '/nodes/{node}/storage/{storage}/content') return false
+
   const storages = call.world.store.of('storages')
   const id = call.required('storage')
   const waiting = storages.get(id)?.waitingForNfsd
   if (waiting === undefined || waiting.includes(call.node)) return false
+
   storages.update(id, {waitingForNfsd: [...waiting, call.node]})
   return true
 }
@@ -51,6 +54,7 @@ function touches(call: Call, storage: StorageRecord): boolean {
   if (template === '/nodes/{node}/vzdump/extractconfig') {
     return call.required('volume').startsWith(`${storage.storage}:`)
   }
+
   const usesStorage = /^\/nodes\/\{node\}\/(?:vzdump$|storage\/\{storage\}\/(?!rrd))/.test(template)
   return usesStorage && call.text('storage') === storage.storage
 }

@@ -82,6 +82,7 @@ export function registryImage(reference: string): RegistryImage {
   if (host !== HUB) {
     return die(`pinging container registry ${host}: Get "https://${host}/v2/": dial tcp: lookup ${host}: no such host`)
   }
+
   const image = IMAGES[name.includes('/') ? name : `library/${name}`]
   return image ?? die(`Error reading manifest from ${host}/${name}: requested access to the resource is denied`)
 }

@@ -18,16 +18,20 @@ const DIRECTORY_FLAG = 2
 export function readSeed(image: Buffer): Seed | undefined {
   const descriptor = image.subarray(DESCRIPTOR_SECTOR * SECTOR_BYTES)
   if (descriptor.length < SECTOR_BYTES || descriptor.toString('latin1', 0, 6) !== '\u0001CD001') return undefined
+
   const label = descriptor.toString('latin1', DESCRIPTOR.label, DESCRIPTOR.labelEnd).trimEnd()
   if (label !== 'cidata' && label !== 'CIDATA') return undefined
 
   let records = extentOf(image, descriptor.subarray(DESCRIPTOR.root))
   if (records === undefined) return undefined
+
   const files = new Map<string, string>()
   for (; records.length > RECORD.name && records[0] !== 0; records = records.subarray(records[0])) {
     if ((records.readUInt8(RECORD.flags) & DIRECTORY_FLAG) !== 0) continue
+
     const content = extentOf(image, records)
     if (content === undefined) return undefined
+
     const name = records.toString('latin1', RECORD.name, RECORD.name + records.readUInt8(RECORD.nameLength))
     files.set(name.replace(/\.?;1$/, '').toLowerCase(), content.toString('latin1'))
   }

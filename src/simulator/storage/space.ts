@@ -40,11 +40,13 @@ export function occupied(
   const preallocation = qcow2Preallocation(storage)
   if (isLinked) return format === 'qcow2' ? QCOW2_BASE + data : data
   if (isThick(storage, format)) return size
+
   const full = preallocation === 'full' || preallocation === 'falloc' ? size : data
   if (storageType(storage.type).layout !== 'file') return data
   if (format === 'qcow2') {
     return full + QCOW2_BASE + (preallocation === 'off' ? 0 : Math.ceil(size / L2_REACH) * CLUSTER)
   }
+
   return format === 'raw' ? full : data
 }
 
@@ -60,6 +62,7 @@ export function checkSpace(
   // LVM-thin allocates a volume of any size, unless the pool is already full.
   if (avail > 0 && (bytes <= avail || storage.type === 'lvmthin')) return
   if (bytes <= 0) return
+
   const volname = volume.volid.slice(storage.storage.length + 1)
   const {name} = parseVolumeName(storage, volname)
   switch (storage.type) {

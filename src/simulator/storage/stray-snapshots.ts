@@ -8,6 +8,7 @@ import type {World} from '../kernel/world.js'
 export function checkForeignSnapshot(world: World, vmid: number, volid: string, name: string): void {
   const [id = ''] = volid.split(':')
   if (world.store.of('storages').get(id)?.type !== 'zfspool' || !hasFault(world, vmid, 'foreign-snapshot')) return
+
   die(`can't rollback, '${name}' is not most recent snapshot on '${volid}'`)
 }
 
@@ -16,6 +17,7 @@ export function checkLeftoverSnapshot(world: World, vmid: number, volid: string,
   const [id = '', volume = ''] = volid.split(':')
   const storage = world.store.of('storages').get(id)
   if (storage?.type !== 'lvmthin' || !hasFault(world, vmid, 'leftover-snapshot')) return
+
   const group = String(storage.config['vgname'])
   const name = `snap_${volume}_vzdump`
   task.log('snapshot create failed: starting cleanup')

@@ -32,6 +32,7 @@ export function writingTo<T extends Partial<Task> & Pick<Task, 'sleep'>>(
 ): T {
   const thin = volumes.filter(({storage, used}) => used > 0 && storageConfig(world, storage).type === 'lvmthin')
   if (thin.length === 0 || seconds === 0) return task
+
   const records = world.store.of('volumes')
   for (const volume of thin) records.update(volumeKey(volume), {used: 0})
 
@@ -66,6 +67,7 @@ export function writingTo<T extends Partial<Task> & Pick<Task, 'sleep'>>(
         const isSlow = (passed - flushed) * bytesPerSecond > KILL_AFTER_BYTES
         flushUntil(passed)
         if (isSlow) await killIfFlushing(world, task.upid ?? '')
+
         throw error
       }
 
@@ -74,6 +76,7 @@ export function writingTo<T extends Partial<Task> & Pick<Task, 'sleep'>>(
       flushUntil(passed + ROUNDING_SECONDS >= seconds ? seconds : passed - lagSeconds)
     } while (left > 0)
   }
+
   return {...task, sleep}
 }
 

@@ -68,17 +68,20 @@ function parseFile(volname: string): VolumeName {
   switch (content) {
     case 'iso': {
       if (/\.(?:iso|img)$/i.test(name)) return plain('raw')
+
       break
     }
 
     case 'vztmpl': {
       if (TEMPLATE.test(name)) return plain('raw')
+
       break
     }
 
     case 'backup': {
       const vmid = /^vzdump-(?:qemu|lxc|openvz)-(\d+)-/.exec(name)?.[1]
       if (BACKUP.test(name)) return {...plain('raw'), ...(vmid !== undefined && {vmid: Number(vmid)})}
+
       break
     }
 
@@ -89,11 +92,13 @@ function parseFile(volname: string): VolumeName {
     case 'import': {
       const format = /\.(ova|ovf|qcow2|raw|vmdk)$/.exec(name)?.[1]
       if (format !== undefined) return plain(format)
+
       break
     }
 
     case 'rootdir': {
       if (/^\d+$/.test(name)) return {...plain('subvol'), vmid: Number(name)}
+
       break
     }
   }
@@ -127,6 +132,7 @@ function parseDevice(type: string, volname: string): VolumeName {
 
   if (type === 'esxi') {
     if (!/^[^/]+\/[^/]+\/./.test(volname)) die(`failed to parse volname '${volname}'`)
+
     // A disk counts as an image without an owner, so reading it needs Datastore.Allocate.
     const isVmx = volname.endsWith('.vmx')
     return {content: isVmx ? 'import' : 'images', name: volname, format: isVmx ? 'vmx' : 'vmdk'}
@@ -137,6 +143,7 @@ function parseDevice(type: string, volname: string): VolumeName {
   const isForeign =
     match && ((match[1] !== undefined && noun === 'lvm') || (/vol/.test(match[3]!) && type !== 'zfspool'))
   if (!match || isForeign) return die(`unable to parse ${noun} volume name '${volname}'`)
+
   const [, base, name, kind, vmid] = match as unknown as [string, string | undefined, string, string, string]
   return {
     content: 'images',

@@ -81,6 +81,7 @@ export function createdLogLines(world: World, volume: VolumeRecord): readonly st
   }
 
   if (storageType(storage.type).layout !== 'file' || volume.format === 'subvol') return []
+
   const base = volume.parent?.slice(volume.storage.length + 1)
   const preallocation = qcow2Preallocation(storage)
   if (volume.format === 'qcow2') {
@@ -95,6 +96,7 @@ export function createdLogLines(world: World, volume: VolumeRecord): readonly st
   if (volume.format === 'vmdk') {
     return [`Formatting '${path}', fmt=vmdk size=${volume.size} compat6=off hwversion=undefined`]
   }
+
   // on btrfs, a raw disk is a sparse file in a subvolume, which creates no output
   if (storage.type === 'btrfs') return []
   return [

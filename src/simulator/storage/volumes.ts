@@ -59,10 +59,12 @@ export function usage(world: World, storageId: string, node: string): StorageUsa
 export function findVolume(world: World, volid: string, node: string): VolumeRecord | undefined {
   const storage = world.store.of('storages').get(volid.split(':', 1)[0]!)
   if (!storage) return undefined
+
   const volumes = world.store.of('volumes')
   const where = isShared(storage) ? {} : {node}
   const exact = volumes.get(volumeKey({volid, ...where}))
   if (exact) return exact
+
   const wanted = ownName(volid)
   for (const volume of volumes.values()) {
     if (
@@ -124,6 +126,7 @@ export function renameVolume(
   const volname = storageType(storage.type).layout === 'file' ? `${vmid}/${change.name}` : change.name
   const renamed: VolumeRecord = {...volume, volid: `${storage.storage}:${volname}`, vmid}
   if (volumes.has(volumeKey(renamed))) die(`target volume '${renamed.volid}' already exists`)
+
   volumes.delete(key)
   volumes.put(volumeKey(renamed), renamed)
   return renamed
@@ -164,6 +167,7 @@ export function formatDiskSize(bytes: number): string {
   let value = bytes
   for (const unit of ['', 'K', 'M', 'G']) {
     if (value % KIB !== 0) return `${value}${unit}`
+
     value /= KIB
   }
 

@@ -30,6 +30,7 @@ export function runArchiveScript(
   const is = (name: keyof typeof NODE_OPERATIONS): boolean =>
     NODE_OPERATIONS[name].words.slice(0, SCRIPT_WORDS).every((word, index) => word === words[index])
   if (words[0] !== 'bash') return undefined
+
   const [volid = '', ...args] = words.slice(SCRIPT_WORDS)
   const volume = findVolume(world, volid, node)
   const file = volume && fileOf(volume)
@@ -54,10 +55,12 @@ export function runArchiveScript(
   }
 
   if (!is('publishUpload')) return undefined
+
   const notes = input()
   uploads.delete(key)
   if (sha256(partial) !== args[0] || sha256(notes) !== args[1]) return success()
   if (volume !== undefined) return success(`${UPLOAD_EXISTS}\n`)
+
   const uploaded = {...volumeOf(world, node, volid, partial), notes: decode(notes), protected: true}
   world.store.of('volumes').put(volumeKey(uploaded), uploaded)
   return success(`${UPLOAD_STORED}\n`)

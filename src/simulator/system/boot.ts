@@ -35,6 +35,7 @@ export function restartingUnits({run}: GuestRecord): string[] {
 /** How much longer the boot of a container waits for a disconnected interface. */
 export function networkSecondsLeft(world: World, {run}: GuestRecord): number {
   if (!run) return 0
+
   const disconnected = Object.entries(run.config)
     .filter(([key]) => /^net\d+$/.test(key))
     .map(([, value]) => parsePropertyString(String(value)))
@@ -42,6 +43,7 @@ export function networkSecondsLeft(world: World, {run}: GuestRecord): number {
   if (USES_NETWORKD.test(String(run.config['ostype']))) {
     return disconnected.length > 0 && !run.skipsNetworkWait ? world.secondsLeft(run.startedAt, WAIT_ONLINE_SECONDS) : 0
   }
+
   const usesDhcp = disconnected.some((net) => [net.get('ip'), net.get('ip6')].includes('dhcp'))
   return usesDhcp ? world.secondsLeft(run.startedAt, DHCP_SECONDS) : 0
 }

@@ -22,5 +22,6 @@ export function systemAt({behaviour, snapshots}: GuestRecord, snapshot: string):
 export function installImage(world: World, vmid: number, agent: InstalledAgent | undefined): void {
   const guests = world.store.of('guests')
   if (!guests.has(vmid) || guests.get(vmid)?.behaviour) return
+
   guests.update(vmid, {behaviour: {shutdownSeconds: IMAGE_SHUTDOWN_SECONDS, ...(agent && {system: {agent}})}})
 }

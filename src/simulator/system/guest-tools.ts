@@ -34,12 +34,14 @@ export async function withGuestTools(
       return script((node, words) => {
         const request = requestOf(node, words)
         if (request === undefined) return undefined
+
         const known = replayed.shift()
         if (known === undefined) throw new Pending(callAsRoot(world, router, node, request))
         return known
       })
     } catch (error) {
       if (!(error instanceof Pending)) throw error
+
       results.push(await error.result)
     }
   }
@@ -55,6 +57,7 @@ function requestOf(node: string, words: readonly string[]): ToolRequest | undefi
   if (tool === 'pct' && first === 'restore') {
     return create({...optionsOf(rest.slice(3)), vmid: second, ostemplate: third, restore: '1'})
   }
+
   if (first === 'set') return {method: 'PUT', path: `${guests}/${second}/config`, params: optionsOf(rest.slice(2))}
   return undefined
 }
@@ -70,6 +73,7 @@ async function callAsRoot(world: World, router: Router, node: string, request: T
     const answer = await router.handle(world, {...request, user: 'root@pam', via: node})
     const upid = 'data' in answer ? answer.data : undefined
     if (typeof upid !== 'string') return success()
+
     await world.tasks.ended(upid)
     const status = world.tasks.get(upid)?.status ?? 'unexpected status'
     return /^(?:OK|WARNINGS: \d+)$/.test(status) ? success() : failed(status, TOOL_FAILED)

@@ -35,6 +35,7 @@ export async function answerHostRequest(
   } catch (error) {
     if (error instanceof NotSimulated) return {unsupported: error.message}
     if (error instanceof InputNeeded) return {needsInput: true}
+
     throw error
   }
 }
@@ -70,10 +71,12 @@ function findHost(world: World, host: string, tools?: GuestTools): {machine?: Ma
   const node = [...world.store.of('nodes').values()].find(({ip, node}) => ip === host || isNamed(node))
   if (node?.power === 'off') return {isHealthy: false}
   if (node) return {machine: nodeMachine(world, node.node, tools), isHealthy: true}
+
   const guests = [...world.store.of('guests').values()].filter(
     (guest) => isNamed(hostNameOf(guest)) || hasAddress(world, guest, host),
   )
   if (guests.length === 0) throw new NotSimulated(`connect to ${host}, which is not one of its nodes or guests`)
+
   const running = guests.find(({run}) => run !== undefined && run.paused === undefined && !run.isBootStuck)
   if (!running) return {isHealthy: false}
   return {machine: guestMachine(world, running), isHealthy: systemOf(world, running.vmid).isBroken !== true}

@@ -46,6 +46,7 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
     run(words, input) {
       const {args = [], script = ''} = scriptOf(words) ?? {}
       if (parseScriptHeader(script)?.name === 'run-user-data') return runUserScript(machine, input(), args[2] ?? '')
+
       const installed = machine.readFile(words[0] ?? '')
       if (installed?.startsWith('#!') === true) return runScript(machine, installed.replace(/.*/, ''), words, input)
       return runNamedScript(world, vmid, words) ?? runProgram(machine, programs, words, input)
@@ -64,6 +65,7 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
     env(args, input) {
       const start = args.findIndex((arg) => !arg.includes('='))
       if (start === -1) return success(args.map((variable) => `${variable}\n`).join(''))
+
       const [program = '', ...rest] = args.slice(start)
       const path = args.slice(0, start).find((variable) => variable.startsWith('PATH='))
       const folders = path?.slice('PATH='.length).split(':') ?? []
@@ -74,18 +76,21 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
     chmod(args) {
       const [mode, path = ''] = args
       if (mode !== '+x') return unsupported(['chmod', ...args], name)
+
       const exists = machine.readFile(path) !== undefined
       return exists ? success() : failed(`chmod: cannot access '${path}': No such file or directory`, 1)
     },
     tail(args, input) {
       const [flag, bytes, ...paths] = args
       if (flag !== '-c') return unsupported(['tail', ...args], name)
+
       const whole = cat(machine, paths, input)
       return {...whole, stdout: whole.stdout.slice(-Number(bytes))}
     },
     test(args) {
       const [flag, path = ''] = args
       if (flag !== '-e' && flag !== '-f') return unsupported(['test', ...args], name)
+
       const isSystemd = flag === '-e' && path === '/run/systemd/system' && !hasEntryPoint(guest)
       const exists = machine.readFile(path) !== undefined || isSystemd
       return {...success(), exitCode: exists ? 0 : 1}
@@ -139,22 +144,28 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
     pct(args, input) {
       const [verb, vmid, separator, ...words] = args
       if (verb !== 'exec' || separator !== '--') return tool('pct', args)
+
       const guest = world.store.of('guests').get(Number(vmid))
       if (guest?.type !== 'lxc' || guest.node !== node) {
         return failed(`Configuration file 'nodes/${node}/lxc/${vmid}.conf' does not exist`, PCT_FAILED)
       }
+
       if (!guest.run) return failed(`container '${vmid}' not running!`, PCT_FAILED)
+
       const container = guestMachine(world, guest)
       const [program = ''] = words
       if (findProgram(container, LOCAL_FOLDERS, program) !== undefined) {
         return failed(`lxc-attach: ${vmid}: No such file or directory - Failed to exec "${program}"`, NOT_FOUND)
       }
+
       return container.run(words, input)
     },
     'ha-manager'(args) {
       if (args.join(' ') === 'status') return success('quorum OK\n')
+
       const [, change, target] = /^crm-command node-maintenance (enable|disable) (\S+)$/.exec(args.join(' ')) ?? []
       if (change === undefined) return unsupported(['ha-manager', ...args], node)
+
       queueCommand(world, `${change}-node-maintenance ${target}`)
       return success()
     },
@@ -170,8 +181,10 @@ function runProgram(machine: Machine, own: Programs, words: readonly string[], i
   if (header?.name === 'list-updates') {
     throw new NotSimulated(`upgrade the packages of ${name}; it only simulates apt in guests`)
   }
+
   if (header !== undefined) throw new NotSimulated(`run the script ${header.name} on ${name}`)
   if (shell !== undefined) return runScript(machine, shell.script, shell.args, input)
+
   const programs: Programs = {
     ...own,
     echo: (args) => success(`${args.join(' ')}\n`),
@@ -185,6 +198,7 @@ function runProgram(machine: Machine, own: Programs, words: readonly string[], i
   const [path = '', ...args] = words
   const program = path.replace(/^(?:\/usr)?\/s?bin\//, '')
   if (Object.hasOwn(programs, program)) return programs[program]!(args, input)
+
   throw new NotSimulated(`run ${program} on ${name}; it only has ${Object.keys(programs).sort().join(', ')}`)
 }
 
@@ -200,6 +214,7 @@ function unsupported(words: readonly string[], name: string): never {
 function cat(machine: Machine, args: readonly string[], input: Input): CommandResult {
   const paths = args.filter((arg) => arg !== '--')
   if (paths.length === 0) return success(input())
+
   const missing = paths.find((path) => machine.readFile(path) === undefined)
   if (missing !== undefined) return failed(`cat: ${missing}: No such file or directory`)
   return success(paths.map((path) => machine.readFile(path)).join(''))

@@ -58,10 +58,12 @@ const HANDLERS: Readonly<
  */
 export function runNamedScript(world: World, vmid: number, words: readonly string[]): CommandResult | undefined {
   if (systemOf(world, vmid).isBroken) return failed(`${words[0]}: ${BROKEN}`)
+
   const {script = '', args = []} = scriptOf(words) ?? {}
   const header = parseScriptHeader(script)
   const guest = world.store.of('guests').get(vmid)
   if (header === undefined || guest === undefined) return undefined
+
   const {name, variant} = header
   if (!hasHandler(name)) return failed(`the simulator does not know the script ${name}`, NOT_FOUND)
   return HANDLERS[name]({world, guest, script, variant, args})
@@ -73,6 +75,7 @@ function hasHandler(name: string): name is keyof typeof HANDLERS {
 
 function cloudInitResult({guest, world}: ScriptCall): CommandResult {
   if (!hasCloudInit(guest)) return exitWith(RESULT_EXIT.noCloudInit)
+
   const result =
     guest.run?.cloudInit?.statusSeconds === undefined ? resultFile(world, guest) : seedStatusFile(world, guest)
   return result === undefined ? exitWith(RESULT_EXIT.running) : success(result)

@@ -62,6 +62,7 @@ export function runInShell(shell: Shell, script: string, input: Input): CommandR
   for (const [index, {after, tokens}] of pipelines.entries()) {
     const isSkipped = after === '&&' ? result.exitCode !== 0 : after === '||' && result.exitCode === 0
     if (isSkipped || tokens.length === 0) continue
+
     const [first, second] = tokens.map((token) => ('word' in token ? token.word : ''))
     if (first === 'exit') {
       const exitCode = second === undefined ? result.exitCode : Number(expandWord(shell, second)[0]) & 0xff
@@ -92,6 +93,7 @@ function runRedirected(shell: Shell, tokens: readonly Token[], input: Input): Co
   for (const {after, tokens: part} of split(tokens, ['<', '>', '>>'])) {
     const texts = part.flatMap((token) => ('word' in token ? expandWord(shell, token.word) : []))
     if (after !== undefined) files.set(after, texts.shift() ?? '')
+
     words.push(...texts)
   }
 
@@ -99,12 +101,15 @@ function runRedirected(shell: Shell, tokens: readonly Token[], input: Input): Co
   const read = (path: string): string | undefined => (path === '/dev/null' ? '' : machine.readFile(path))
   const content = source === undefined ? undefined : read(source)
   if (source !== undefined && content === undefined) return failed(`sh: 1: cannot open ${source}: No such file`, 2)
+
   let result = runCommand(shell, words, content === undefined ? input : () => content)
   if (tokens.some((token) => 'operator' in token && token.operator === '2>&1')) {
     result = {...result, stdout: result.stdout + result.stderr, stderr: ''}
   }
+
   const target = files.get('>') ?? files.get('>>')
   if (target === undefined) return result
+
   const before = files.has('>>') ? (machine.readFile(target) ?? '') : ''
   if (target !== '/dev/null') machine.writeFile(target, before + result.stdout)
   return {...result, stdout: ''}
@@ -159,6 +164,7 @@ function unsupported({machine}: Shell): never {
 /** Replaces the parameters and commands in a word, and removes its quotes. */
 function expandWord(shell: Shell, word: string): string[] {
   if (word === '"$@"') return shell.args.slice(1)
+
   const valueOf = (name: string): string =>
     /^\d$/.test(name) ? (shell.args[Number(name)] ?? '') : (shell.variables.get(name) ?? unsupported(shell))
   const pieces = [...word.matchAll(PIECE)].map(([, command, single, double, escaped, plain = '']) => {
@@ -177,6 +183,7 @@ function tokenize(script: string, shell: Shell): Token[] {
     // `2>file` would otherwise be taken for an argument and a redirection of stdout.
     if (/^\d$/.test(word) && text[pattern.lastIndex] === '>') unsupported(shell)
     if (KEYWORD.test(word) && !('word' in (tokens.at(-1) ?? {}))) unsupported(shell)
+
     tokens.push(operator === undefined ? {word} : {operator})
   }
 

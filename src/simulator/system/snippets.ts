@@ -30,14 +30,17 @@ export function runSnippetScript(
   if (script === INSPECT_SNIPPET) {
     const facts = snippetFacts(world, node, volid)
     if (facts === undefined) return success()
+
     const {executable = true, sha256 = '0'.repeat(64)} = facts
     return success(`${sha256}  -\n${executable ? 'executable\n' : ''}`)
   }
 
   if (script !== WRITE_SNIPPET) return undefined
+
   const data = input()
   const sha256 = createHash('sha256').update(data, 'latin1').digest('hex')
   if (sha256 !== expected) return {...success(), exitCode: 1}
+
   const [id = '', filename = ''] = volid.split(':snippets/')
   const storage = storageOnNode(world, id, node)
   const path = `${contentDirectory(storage, 'snippets')}/${filename}`

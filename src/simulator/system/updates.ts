@@ -31,6 +31,7 @@ export function listUpdates(world: World, vmid: number, script: string): Command
 /** Runs an update job at once, and keeps its report. Starting the same job again does nothing. */
 export function startUpdateJob(world: World, vmid: number, folder: string, script: string): CommandResult {
   if (systemOf(world, vmid).job?.folder === folder) return success()
+
   const {after = '', before = '', changes, exitCode, log} = runJob(world, vmid, script)
   const logBytes = Buffer.from(log).toString('latin1')
   const report = `${exitCode}\n${before}=== left\n${after}=== log\n${logBytes}`
@@ -84,6 +85,7 @@ function runHelperScript(world: World, vmid: number, script: string): JobResult 
   if (!script.includes(' TERM=')) return {exitCode: 1, log: 'TERM environment variable not set.\n'}
   if (!script.includes('PHS_SILENT=1')) return {exitCode: 255, log: 'whiptail: cannot open the terminal\n'}
   if (systemOf(world, vmid).isAppUpdated) return {exitCode: 0, log: '  ✔️  No update available: app (1.1.0)\n'}
+
   const log = '  ✔️  Update available: app 1.0.0 → 1.1.0\n  ✔️  Updated successfully!\n'
   return {exitCode: 0, log, changes: {isAppUpdated: true}}
 }

@@ -25,6 +25,7 @@ export function diskSizes(guest: Pick<GuestRecord, 'config'>): ReadonlyMap<strin
   const sizes = new Map<string, number>()
   for (const [key, value] of Object.entries(guest.config)) {
     if (!DISK_KEY.test(key)) continue
+
     const size = /(?:^|,)size=([^,]+)/.exec(String(value))?.[1]
     const bytes = size === undefined ? undefined : parseDiskSize(size)
     if (bytes !== undefined) sizes.set(key, bytes)

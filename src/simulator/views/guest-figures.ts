@@ -79,6 +79,7 @@ function hasRootImage({config}: GuestRecord): boolean {
  */
 export function guestUsage(guest: GuestRecord, nowMs: number, limits?: GuestLimits): GuestUsage {
   if (!guest.run) return STOPPED
+
   const {maxmem, maxdisk} = limits ?? guestLimits(guest)
   const uptime = Math.max(1, Math.floor((nowMs - guest.run.startedAt) / 1000))
   // ext4 reserves the rest.

@@ -9,6 +9,7 @@ export function indexOf(world: World, template: string, key = 'name'): Json {
   const children = new Set<string>()
   for (const method of world.schema.methods()) {
     if (!method.template.startsWith(`${template}/`)) continue
+
     const [child] = method.template.slice(template.length + 1).split('/')
     if (child !== undefined && !child.startsWith('{') && !UNLISTED.has(child)) children.add(child)
   }

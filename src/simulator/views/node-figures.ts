@@ -68,6 +68,7 @@ export class Figures {
     let busy = node.baseCpu * maxcpu
     for (const guest of this.guests(node.node)) {
       if (!guest.run) continue
+
       const limits = this.world.derived(guest, guestLimits)
       const usage = guestUsage(guest, now, limits)
       mem += usage.mem
@@ -90,6 +91,7 @@ export class Figures {
   storage(storage: StorageRecord, node: string): StorageUsage {
     const whole = this.filesystem(storage, node)
     if (storage.type !== 'zfspool') return whole
+
     const used = Math.min(whole.used, Math.max(EMPTY_DATASET_BYTES, whole.used - this.otherDatasets(storage, node)))
     return {total: used + whole.avail, used, avail: whole.avail}
   }
@@ -120,6 +122,7 @@ export class Figures {
     const key = filesystemKey(storage, node)
     const used = this.usedByFilesystem.get(key) ?? 0
     if (this.reading === undefined) return used
+
     const storages = this.world.store.of('storages')
     return [...this.world.broadcasts.takenSince(node)].reduce((sum, [place, bytes]) => {
       const [id = '', own = ''] = place.split(' ')
@@ -134,6 +137,7 @@ export class Figures {
     for (const volume of this.world.store.of('volumes').values()) {
       const storage = storages.get(volume.storage)
       if (!storage) continue
+
       const key = filesystemKey(storage, volume.node ?? '')
       sums.set(key, (sums.get(key) ?? 0) + volume.used)
     }

@@ -49,6 +49,7 @@ export function rrdPoints(
 export function guestPoints(world: World, timeframe: string, guest: GuestRecord | undefined): Json[] {
   return rrdPoints(world, timeframe, (time) => {
     if (!guest?.run || time * 1000 < guest.run.startedAt) return undefined
+
     const {sockets, cores} = world.node(guest.node)
     const {maxcpu, maxmem, maxdisk} = guestLimits(guest)
     const {cpu, mem, disk} = guestUsage(guest, time * 1000)

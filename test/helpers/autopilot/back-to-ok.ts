@@ -87,6 +87,7 @@ export function backToOk(kind: ProblemKind, title: string, getSite: () => Site, 
     const {isProblem, steps} = expectReported(kind, await statusOf(site))
     const alerts = newAlerts().filter(({phase}) => phase === 'begins')
     if (isProblem) expect(alerts, 'alerts about the problem').not.to.have.length(0)
+
     expect(allClears(), 'all-clears before the repair').to.deep.equal([])
 
     await scenario.follow(adviceFrom(site, [...steps, ...alerts.map(({text}) => text)].join('\n')))

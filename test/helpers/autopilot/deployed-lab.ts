@@ -98,6 +98,7 @@ export class DeployedLab {
   /** True if a host would run a command for the deployed key. */
   allows(address: string, words: readonly string[]): boolean {
     if (!this.authorized.has(address)) return false
+
     const program = this.#gatePrograms.get(address)
     return program === '' || this.gate(program!, words, (vmid) => this.#configOf(vmid))
   }
@@ -128,6 +129,7 @@ export class DeployedLab {
       this.#now += Math.ceil(milliseconds)
       await this.cluster.simulator.advance(milliseconds / 1000)
     }
+
     return runCommand(['autopilot', ...argv, '--json'], {
       configDir,
       env: {...env, TZ: this.timeZone},
@@ -140,6 +142,7 @@ export class DeployedLab {
       for (const {content, path: name} of files) {
         this.container.write(name, Buffer.from(content).toString().replaceAll(FOLDER, this.container.path), 0o600)
       }
+
       return okAsync('')
     })
     sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script, {words = []} = {}) => {
@@ -158,6 +161,7 @@ export class DeployedLab {
       .callsFake((host) => ended(`user root\nhostname ${addressOf(host)}\nport 22\n`))
     sinon.stub(Ssh.prototype, 'run').callsFake(({host}, {line = ''}) => {
       if (this.closed.has(addressOf(host))) return ended('', 255)
+
       const address = addressOf(host)
       const [keyLine, , , program] = splitLine(line).slice(6)
       if (keyLine === undefined) {
@@ -180,6 +184,7 @@ export class DeployedLab {
     sinon.stub(SimulatedHostsService.prototype, 'run').callsFake(async function (this: SimulatedHostsService, command) {
       if (!accepts(command.host)) return err(failure('unreachable', 'Permission denied (publickey)'))
       if (allows(command.host, command.words)) return run.call(this, command)
+
       const stderr = Buffer.from(`${GATE_REFUSAL.prefix}refused: ${command.words.join(' ')}`)
       return ok({exitCode: GATE_REFUSAL.exitCode, stdout: Buffer.alloc(0), stderr})
     })
@@ -190,6 +195,7 @@ export class DeployedLab {
     const volumes = this.cluster.simulator.world.store.of('volumes')
     for (const name of fs.readdirSync(this.archives.folder).filter((file) => /^vzdump-.*\.(?:tar|vma)$/.test(file))) {
       if (this.#staged.has(name)) continue
+
       this.#staged.add(name)
       const original = [...volumes.values()].find(({volid}) =>
         volid.includes(`backup/${name.split('-', 3).join('-')}-`),

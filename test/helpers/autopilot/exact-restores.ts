@@ -51,9 +51,11 @@ export async function checkExactRestores(createLab: () => Promise<FileLab>, numR
       let restores = 0
       for (const {isOtherBackup, step} of [...attempts, {step: Infinity, isOtherBackup: false}]) {
         if (step < Infinity) killAt(lab, step)
+
         const restored = await lab.restore(isOtherBackup ? other : backup)
         for (const program of PROGRAMS) fs.rmSync(lab.at('bin', program), {force: true})
         if (step === Infinity && restored.isErr()) throw new Error(restored.error.message)
+
         restores += Number(restored.isOk() && 'undoCommand' in restored.value)
         expect([...contentsOf(source), ...displacedContents(lab.home, 'source')]).to.include.members(files)
       }
@@ -62,6 +64,7 @@ export async function checkExactRestores(createLab: () => Promise<FileLab>, numR
       expect(await succeeded(lab.restore(backup)), 'a second restore').not.to.have.any.keys('displaced', 'undoCommand')
 
       for (; restores > 0; restores--) await succeeded(lab.undo())
+
       expect(describeTree(source)).to.deep.equal(before)
       expect(describeTree(outside)).to.deep.equal(untouched)
     } finally {

@@ -55,8 +55,10 @@ export async function captureFiles(service: ServiceSettings, options: CaptureOpt
       .map(() => payload),
   )
   if (captured.isErr()) throw new Error(captured.error.message)
+
   const components = captured.value.components.map((component) => {
     if (component.leftOut !== undefined) return component
+
     const own = entries.filter(({path}) => (component.paths ?? [component.name]).some((root) => isWithin(path, root)))
     return {...component, files: own.length, sizeBytes: own.reduce((sum, {sizeBytes = 0}) => sum + sizeBytes, 0)}
   })

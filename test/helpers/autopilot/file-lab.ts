@@ -130,6 +130,7 @@ export class FileLab {
     return safeTry<object, Failure>(async function* () {
       const from = yield* chooseBackup(autopilot, service)
       if (folder !== undefined) return (yield* planPathRestore(autopilot, service, from, {folder, wanted})).apply()
+
       const part = yield* findPart(autopilot, service, from, {wanted})
       return autopilot.part(RestoreRuns).restore(service, {from, inPlace: true, part})
     })

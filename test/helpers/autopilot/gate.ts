@@ -22,13 +22,16 @@ function allows(rule: GateRule, words: readonly string[], configOf: ConfigOf): b
     typeof word === 'string' ? words[index] === word : matches(words[index], word.pattern),
   )
   if (!startsRight) return false
+
   for (let index = expected.length; rest !== 'any' && index < words.length; index += 2) {
     if (!rest.some(([option, value]) => matches(words[index], option) && matches(words[index + 1], value))) return false
   }
+
   // The current config of the backed-up guest stands in for the one in its backup.
   const saved = overrides && configOf(Number(/\d+/.exec(words[overrides.word]!)))
   const savedKeys = saved?.match(new RegExp(`^(?:${overrides!.keys})`, 'gm')) ?? []
   if (![...required, ...savedKeys.map((key) => `--${key}`)].every((option) => words.includes(option))) return false
+
   const config = guest && configOf(Number(/\d+/.exec(words[guest.word]!)))
   return config === undefined || guest!.lines.every((line) => config.split('\n').some((text) => matches(text, line)))
 }

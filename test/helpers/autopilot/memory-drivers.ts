@@ -102,12 +102,15 @@ export class MemoryStorage {
       if (replica === undefined) return {message: `${receipt.id} is gone`}
       return replica.isCorrupt ? {message: `${receipt.id} has a wrong checksum`} : replica.damage
     }
+
     const read = (receipt: Receipt, onDamage?: (damage: Damage) => void): Result<Contents, Failure> => {
       const damage = damageOf(receipt)
       if (damage === undefined) return ok(find(receipt)!.contents)
+
       onDamage?.(damage)
       return fail('check-failed', damage.message)
     }
+
     const setProtected: Destination['setProtected'] = (receipt, isProtected) => {
       if (isProtected) find(receipt)!.isProtected = true
       else delete find(receipt)!.isProtected
@@ -138,6 +141,7 @@ export class MemoryStorage {
           this.reads.push(receipt.id)
           const damage = damageOf(receipt)
           if (damage !== undefined) return ok({kind: 'damaged', ...damage} as const)
+
           const {fingerprint, receipt: stored} = find(receipt)!
           return ok({kind: 'read', sizeBytes: stored.sizeBytes, checksum: stored.checksum, fingerprint} as const)
         }),
@@ -147,6 +151,7 @@ export class MemoryStorage {
           const replicas = candidates.filter(({receipt}) => receipts.some(({id}) => id === receipt.id))
           this.deletions.push(replicas.length)
           if (replicas.some(({isProtected}) => isProtected)) return fail('refused', 'the backup is protected')
+
           this.remove(...replicas)
           for (const replica of replicas) this.onDelete(replica)
           return ok()
@@ -173,6 +178,7 @@ export class MemoryStorage {
         const receipt = {...label, ...summary, id, sizeBytes: contents.sizeBytes, checksum: `checksum of ${id}`}
         const replica = {service, contents, receipt, isAuthentic: true, fingerprint: 'as written'}
         if (replaced !== undefined) this.remove(replaced)
+
         this.replicas.push(replica)
         this.onStore(replica)
         return okAsync({...replica})

@@ -57,6 +57,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     fs.linkSync(at('dog'), at('trip/dog'))
     await succeeded(lab.backUp())
     for (const name of ['trip/cat', 'dog']) remove(name)
+
     lab.write('cat', 'edited')
     await succeeded(lab.putBack())
     const contents = ['cat', 'trip/cat', 'dog'].map((name) => fs.readFileSync(at(name), 'utf8'))
@@ -66,6 +67,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
   it('a file or folder that appears during the restore stays as it is', async () => {
     await succeeded(lab.backUp())
     for (const name of ['cat', 'dog', 'trip']) remove(name)
+
     lab.wrap('mv', `echo mine >${at('cat')}; mkdir -p -m 700 ${at('trip')}; exec $real "$@"`)
     const {files, problems} = await succeeded(lab.putBack())
     expect([files, names(), fs.readFileSync(at('cat'), 'utf8')]).to.deep.equal([1, ['/cat', '/dog'], 'mine\n'])
@@ -98,9 +100,11 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     it(`the Git directory ${git} comes back only as a whole`, async () => {
       const ref = `${git}/refs/heads/main`
       for (const name of [`${git}/HEAD`, `${git}/objects/ab/cd`, ref]) lab.write(name, name)
+
       await succeeded(lab.backUp())
       const whole = contentsOf(at(git))
       for (const name of [ref, 'cat']) remove(name)
+
       lab.write(`${git}/packed-refs`, 'newer')
 
       const {files, problems} = await succeeded(lab.putBack())

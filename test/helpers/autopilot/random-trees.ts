@@ -58,6 +58,7 @@ function clear(root: string, name: string): Buffer {
   for (const parent of name.split('/').slice(0, -1)) {
     path += `/${parent}`
     if (fs.lstatSync(bytes(path), {throwIfNoEntry: false})?.isDirectory() === true) continue
+
     remove(path)
     fs.mkdirSync(bytes(path))
   }
@@ -70,7 +71,9 @@ function remove(path: string): void {
   const stats = fs.lstatSync(bytes(path), {throwIfNoEntry: false})
   if (stats === undefined) return
   if (!stats.isDirectory()) return fs.unlinkSync(bytes(path))
+
   for (const name of fs.readdirSync(bytes(path), 'latin1')) remove(`${path}/${name}`)
+
   fs.rmdirSync(bytes(path))
 }
 
@@ -107,6 +110,7 @@ export function applyChanges(root: string, list: readonly Change[], outside: str
     } else if (action === 'fifo') {
       execFileSync('mkfifo', [spare])
     }
+
     if (fs.lstatSync(spare, {throwIfNoEntry: false}) !== undefined) fs.renameSync(spare, clear(root, path))
   }
 }
@@ -129,6 +133,7 @@ export function describeTree(root: string): Map<string, string> {
     const stats = fs.lstatSync(bytes(path), {bigint: true})
     const name = path.slice(root.length)
     if (!firstNames.has(stats.ino)) firstNames.set(stats.ino, name)
+
     const {gid, mode, mtimeNs, uid} = stats
     return [
       name,

@@ -55,6 +55,7 @@ export function recordPast(database: Database, services: readonly PastService[],
       }
 
       if (responseMs === undefined) continue
+
       for (let time = now - 2 * DAY_MS; time < now; time += MINUTE_MS) {
         const isOut = outages.includes((hour - (time - (time % HOUR_MS))) / HOUR_MS) && time % HOUR_MS < 20 * MINUTE_MS
         database.run('insert into results values (?, ?, ?)', time, id, isOut ? null : responseAt(responseMs, time))
@@ -74,6 +75,7 @@ export function recordPast(database: Database, services: readonly PastService[],
       )
       for (const [index, {name, sizeBytes}] of services.entries()) {
         if (sizeBytes === undefined) continue
+
         const [start, end] = [started + index * 2 * MINUTE_MS, started + (index * 2 + 1.6) * MINUTE_MS]
         const backup = `nas:backup/${name}-${run}.tar.zst`
         const size = Math.round(sizeBytes * (1 - night / 200))

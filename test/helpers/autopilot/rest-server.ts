@@ -42,6 +42,7 @@ export class RestServer {
       child.once('error', reject).once('exit', () => reject(new Error('rclone has ended')))
       createInterface({input: child.stderr}).on('line', (line) => {
         if (line.includes('Serving restic REST API')) resolve()
+
         const [request] = /\b(?:DELETE|GET|HEAD|POST) \/\S*/.exec(line) ?? []
         if (request !== undefined) this.requests.push(request)
       })

@@ -132,8 +132,10 @@ export class StorageLab {
 
   #createFiles(): undefined {
     if (this.contents === undefined) return
+
     for (const {content, volid} of [...this.#volumes.values()]) {
       if (content !== 'backup' || fs.existsSync(this.fileOf(volid))) continue
+
       fs.writeFileSync(this.fileOf(volid), this.contents)
       this.change(volid, {size: this.contents.length, used: this.contents.length})
     }

@@ -97,6 +97,7 @@ export class UnraidServer {
     for (const folder of ['/mnt/user', '/mnt/cache', '/mnt/disk1', '/root', '/usr/local/bin', '/var/lib/docker']) {
       fs.mkdirSync(this.at(folder), {recursive: true})
     }
+
     fs.cpSync(FIXTURES, this.at(SCRIPTS), {recursive: true})
     this.write('/boot/config/docker.cfg', 'DOCKER_ENABLED="yes"\r\n')
     this.write('/boot/config/domain.cfg', 'SERVICE="disable"\n')
@@ -104,6 +105,7 @@ export class UnraidServer {
     this.setState()
 
     for (const key of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+
     const port = await freePort()
     const {DOCKER_CONFIG, DOCKER_HOST} = this.docker.environment
     const serverConfig = [
@@ -143,6 +145,7 @@ export class UnraidServer {
     })
     while (spawnSync(at('bin/ssh'), ['root@tower', 'true'], {stdio: 'ignore'}).status !== 0) {
       if (this.#sshd.exitCode !== null) throw new Error(fs.readFileSync(at('sshd.log'), 'utf8'))
+
       await sleep(50)
     }
 
@@ -152,6 +155,7 @@ export class UnraidServer {
   async stop(): Promise<void> {
     spawnSync(this.docker.at('bin/ssh'), ['-O', 'exit', 'root@tower'], {stdio: 'ignore'})
     if (this.#sshd?.kill() === true) await once(this.#sshd, 'exit')
+
     await this.docker.stop()
   }
 

@@ -62,20 +62,24 @@ export async function copyKills(
     const {exitCode, result} = await lab.run('backup', 'run')
     if (exitCode !== 0) throw new Error(JSON.stringify(result))
   }
+
   /** Returns whether `status` reports the newest backup to be at the destination, and what it says about the copy. */
   const copyStatus = async (): Promise<{isDone: boolean; reported: string}> => {
     const {result} = await lab.run('status', 'photos')
     if (result.copies === undefined) throw new Error(JSON.stringify(result))
+
     const [{createdAt, state}] = result.copies
     const isDone = state === 'ok' && createdAt.slice(0, 19) === result.backupTime.slice(0, 19)
     return {isDone, reported: JSON.stringify({backupTime: result.backupTime, copy: result.copies[0]})}
   }
+
   /**
    * Returns how the newest copy differs from the source. Usually queries restic directly, which is faster than a
    * restore.
    */
   const difference = async (round: number): Promise<string> => {
     if (place === 'cloud' && round % TIMES !== 0) return lab.differenceInCloud(backend === 'files')
+
     const {exitCode, result} = await lab.run('backup', 'restore', 'photos', '--from', place, '--to', lab.at('restored'))
     const found = exitCode === 0 ? lab.difference(lab.at('restored')) : JSON.stringify(result)
     fs.rmSync(lab.at('restored'), {recursive: true, force: true, maxRetries: 10})
@@ -95,6 +99,7 @@ export async function copyKills(
     } else {
       again()
     }
+
     const moment = random.next() * (1 + AFTERWARDS)
     // The server either returns immediately, becomes unreachable, or stops responding.
     const outage = random.pick([undefined, 'away', 'silent'] as const)
@@ -116,14 +121,17 @@ export async function copyKills(
     const {isDone, reported} = await copyStatus()
     if (isDone && (await difference(round)) !== '') wrong('an incomplete copy is called ok')
     if (!isDone && hit.exitCode === 0) wrong(`a copy is missing that was made: ${reported}`)
+
     const next = await completing(lab, place)
     const remainingBytes = Math.max(0, 1 - moment) * size
     // restic may have carried on by itself.
     const more = hit.exitCode === 0 ? lab.s3.received - before - size : next.bytes - remainingBytes
     resent.push(Math.max(0, more) / size)
     if (next.problem !== undefined) wrong(`the next run failed: ${next.problem}`)
+
     const found = await difference(round)
     if (found !== '') wrong(`the copy is not the backup: ${found}`)
+
     round++
   }
 
@@ -172,6 +180,7 @@ async function copying(
       place === 'cloud' ? lab.s3.received - before : unfinished(lab).reduce((sum, partial) => sum + partial.size, 0)
     if (arrived >= afterBytes) arrivedAt ??= performance.now()
     if (arrivedAt === undefined || performance.now() - arrivedAt < afterMs) return
+
     clearInterval(pollTimer)
     isInterrupted = true
     interruption?.begin(child.pid!)

@@ -22,6 +22,7 @@ export function putQuickRepository(folder: string): void {
   for (const name of ['data', 'index', 'keys', 'locks', 'snapshots']) {
     fs.mkdirSync(path.join(folder, name), {recursive: true})
   }
+
   for (const [name, data] of quickRepository()) fs.writeFileSync(path.join(folder, name), data)
 }
 
@@ -87,6 +88,7 @@ export class CopyLab {
   /** Puts an empty repository on the server, with the smallest packs, so that a small archive stands for a large one. */
   prepareCloud(): void {
     for (const [key, data] of quickRepository()) this.s3.objects.set(key, data)
+
     fs.appendFileSync(this.at('cloud.env'), 'RESTIC_PACK_SIZE=4\n')
   }
 
@@ -98,10 +100,12 @@ export class CopyLab {
       // Copy in a child process: closing an SQLite file here would release the locks of open connections.
       execFileSync('cp', ['-a', from, to])
     }
+
     put(state, kept)
     return () => {
       this.s3.objects.clear()
       for (const [key, data] of objects) this.s3.objects.set(key, data)
+
       put(kept, state)
     }
   }

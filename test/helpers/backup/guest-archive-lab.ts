@@ -58,8 +58,10 @@ export class GuestArchiveLab {
     )) {
       const file = this.at(volume.volid.split('/')[1]!)
       if (!fs.existsSync(file)) fs.copyFileSync(this.at('next'), file)
+
       const {size} = fs.statSync(file)
       if (volume.size !== size) this.#volumes.put(volumeKey(volume), {...volume, used: size, size})
+
       this.#made = volume
     }
 

@@ -26,13 +26,16 @@ const IRREDUCIBLE_POLYNOMIAL = '25b468838dcb75'
 export function quickenKeys(repository: string, defaultPassword = ''): void {
   const folder = path.join(repository, 'keys')
   if (!fs.existsSync(folder)) return
+
   const generated = `${repository}.password`
   const password = fs.existsSync(generated) ? fs.readFileSync(generated, 'utf8').trim() : defaultPassword
   for (const name of fs.readdirSync(folder)) {
     const key: KeyFile = JSON.parse(fs.readFileSync(path.join(folder, name), 'utf8'))
     if (key.N === LOWEST_COST.N) continue
+
     const masterKey = decrypt(Buffer.from(key.data, 'base64'), derive(password, key))
     if (masterKey === undefined) continue
+
     writeQuickKey(folder, masterKey, password)
     fs.rmSync(path.join(folder, name))
   }
@@ -44,6 +47,7 @@ export function initQuickRepository(repository: string, password: string): void 
   for (const name of ['index', 'keys', 'locks', 'snapshots', ...shards]) {
     fs.mkdirSync(path.join(repository, name), {recursive: true, mode: 0o700})
   }
+
   const secret = randomBytes(64)
   const part = (start: number, end: number): string => secret.subarray(start, end).toString('base64')
   const masterKey = {encrypt: part(0, 32), mac: {k: part(32, 48), r: part(48, 64)}}

@@ -132,6 +132,7 @@ export function describeDocuments(documents: readonly string[]): void {
         }
       } finally {
         if (done.at(-1) !== STOP) run(STOP)
+
         fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
       }
 

@@ -71,6 +71,7 @@ async function execute(
   for (const name of Object.keys(process.env)) {
     if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG)$/.test(name)) delete process.env[name]
   }
+
   Object.assign(
     process.env,
     {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', HOMELAB_STEP_DELAY_MS: 'Infinity'},
@@ -125,6 +126,7 @@ async function execute(
     if (captured.error) {
       const exit = (captured.error as Error & {oclif?: {exit?: number}}).oclif?.exit
       if (exit === undefined) throw captured.error
+
       exitCode = exit
     }
 
@@ -136,6 +138,7 @@ async function execute(
     }
   } finally {
     for (const name of Object.keys(process.env)) if (!(name in saved)) delete process.env[name]
+
     Object.assign(process.env, saved)
     process.exitCode = savedExitCode
     if (options.configDir === undefined) fs.rmSync(configDir, {recursive: true, force: true, maxRetries: 10})
@@ -149,6 +152,7 @@ async function execute(
 function runAndCapture(argv: string[], config: Config, stripAnsi: boolean): ReturnType<typeof captureOutput> {
   const options = {stripAnsi, testNodeEnv: 'production'}
   if (argv.some((argument) => argument.includes('"'))) return captureOutput(() => run(argv, config), options)
+
   const quoted = argv.map((argument) => `"${argument}"`)
   return runOclifCommand(quoted, config, options)
 }
@@ -184,6 +188,7 @@ const sources = once(async () => {
   for (const [event, target] of Object.entries<string>(pjson.oclif.hooks)) {
     pjson.oclif.hooks[event] = `${fromSources(target)}.ts`
   }
+
   const plugin = new Plugin({
     errorOnManifestCreate: true,
     ignoreManifest: true,

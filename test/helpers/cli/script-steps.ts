@@ -24,6 +24,7 @@ export async function recordSteps<State, Output>(
     home.write('step', '0\n')
     home.write('bin/homelab', [...start, 'echo $((step + 1)) > step', ...lines].join('\n'), 0o755)
   }
+
   const calls = () => fs.readFileSync(`${home.path}/calls`, 'utf8').split('\0').slice(0, -1)
 
   // Each call connects first, and waits until the state has been read.

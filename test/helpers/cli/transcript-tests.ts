@@ -22,6 +22,7 @@ const REFUSALS = ['denied', 'refused']
 /** Shows only the first difference and its command, because mocha cuts long texts off before it compares them. */
 function expectSame(text: string, expected: string): void {
   if (text === expected) return
+
   let at = 0
   while (text[at] === expected[at]) at++
   const command = text
@@ -73,6 +74,7 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
 
       after(() => {
         if (recorded.size === 0) return
+
         // A scene that failed, or that --grep left out, keeps its text.
         const sections = scenes.map((scene) => `# ${scene.title}\n${recorded.get(scene) ?? scene.text}`)
         fs.writeFileSync(file, `${sections.join('\n\n')}\n`)

@@ -144,6 +144,7 @@ export async function playScene(
         names['TASK'] = outcome.stdout.match(/UPID:[^\s"]+:/g)?.at(-1) ?? names['TASK']!
         names['BACKUP'] = outcome.stdout.match(/\w+:backup\/vzdump[^\s"]+/g)?.at(-1) ?? names['BACKUP']!
         if (file !== undefined) folder.write(file, outcome.stdout)
+
         const calls = ssh.calls()
         lines.push(...calls.slice(called).map((words) => steady(`ssh ${words.join(' ')}`)), ...shown(outcome))
         called = calls.length
@@ -177,10 +178,12 @@ async function endsWithout(
       sent.add(key)
       if (key === interrupted) return {answer: REFUSED}
       if (method === 'GET') return undefined
+
       sent.add(`${key}${LOST}`)
       changes.push(request)
       return `${key}${LOST}` === interrupted ? {drop: 'after'} : undefined
     }
+
     const {exitCode} = await run()
     cluster.intercept = undefined
     if (changes.length > 0) await again()
@@ -289,6 +292,7 @@ const ERROR = /^error: .*\n(?:(?:task: |hint: | {2}).*\n)*/gm
 function shown({exitCode, stderr, stdout}: RunOutcome): string[] {
   // Times are masked below, so their form is checked here.
   if (/T\d\d:\d\d:\d\d\.\d+Z"/.test(stdout)) throw new Error(`a time has fractions of a second: ${stdout}`)
+
   const printed = steady(isJson(stdout) ? compact(JSON.parse(stdout)) : stdout.trim())
   const repeatsErrors = isJson(stdout) && stdout.includes('"error":')
   const remarks = steady(repeatsErrors ? stderr.replaceAll(ERROR, '') : stderr)

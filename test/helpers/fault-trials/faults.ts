@@ -146,6 +146,7 @@ export const FAULTS: readonly TrialFault[] = [
     fits: isKind('folder'),
     before({part}) {
       if (fs.existsSync(diskIn(part))) execFileSync('umount', [diskIn(part)])
+
       fs.rmSync(part.path, {recursive: true, maxRetries: 10})
       fs.mkdirSync(part.path)
     },

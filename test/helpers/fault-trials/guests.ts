@@ -144,6 +144,7 @@ export async function guestFaultTrials(seed: number, guests: number, withFaults:
       if (fault !== undefined && !fault.names(place).some((word) => said.includes(word))) {
         report.silent.push(`${title}: ${said}`)
       }
+
       for (const {id} of await home.good(service)) {
         const archive = archivesOf(place).find(({volid}) => volid === id)
         const saved = Object.keys((archive && backupContents(archive)?.disks) ?? {})

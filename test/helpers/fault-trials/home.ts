@@ -48,6 +48,7 @@ export class TrialHome {
 
   constructor(readonly backend: string) {
     for (const name of ['bin', 'faulty', 'data']) fs.mkdirSync(this.at(name))
+
     this.program('bin', 'dump-database', 'cat "$1" >"${2:-/dev/stdout}"')
     this.program('bin', 'docker', `data=${this.at('data')}\n${DOCKER}`)
     // restic takes the time of a backup from the clock of the computer.
@@ -74,6 +75,7 @@ export class TrialHome {
   async open(services: readonly Pick<TrialService, 'settings'>[], backup: object, pve?: Pve): Promise<void> {
     const file = this.at('homelab-autopilot.yaml')
     if (this.backend === 'restic') putQuickRepository(this.at('backups/restic'))
+
     const settings = {
       backup: {root: this.at('backups'), backend: this.backend, repository_password: QUICK_PASSWORD, ...backup},
       notifications: [{type: 'command', command: ['true'], on: ['failure', 'backup_notice']}],
@@ -140,6 +142,7 @@ export class TrialHome {
     return new Map(
       results.map((result) => {
         if (!result.ok) return [result.target, [String(failureText(result.error))]]
+
         const {findings = [], warnings = []} = result.value
         return [result.target, [...warnings, ...findings.map(({message}) => message)].map(String)]
       }),

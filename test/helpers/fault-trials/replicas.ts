@@ -138,5 +138,6 @@ function fileTamperer(die: Dice, root: string, dataOf: (backup: Backup) => strin
 function overwrite(file: string, data: Buffer | string): void {
   // The autopilot may have moved a damaged pack away.
   if (fs.existsSync(file)) fs.chmodSync(file, 0o600)
+
   fs.writeFileSync(file, data)
 }

@@ -40,6 +40,7 @@ export function makeService(die: Dice, name: string, folder: string): TrialServi
   }
 
   for (const part of parts) fill(die, part)
+
   const dump = parts.find(({kind}) => kind === 'dump')
   const isRemote = die.chance(0.25)
   const paths = parts.flatMap((part) => (isWithinOther(part) ? [] : part.path))
@@ -109,6 +110,7 @@ function fill(die: Dice, part: TrialPart): void {
   }
 
   for (let index = die.between(14, 20); index > 0; index--) addFile(die, part)
+
   // Only old files count as lost, and a notice needs ten of them. `liveOn` leaves these alone.
   for (let index = 0; index < OLD_FILES; index++) {
     const file = path.join(part.path, `${index}.jpg`)
@@ -150,6 +152,7 @@ export function liveOn(die: Dice, {parts}: TrialService): void {
 
     if (part.kind === 'database') addRows(die, part, 2)
     if (part.kind !== 'folder') continue
+
     const files = filesOf(part.path).filter((file) => file.endsWith('.txt'))
     fs.appendFileSync(path.join(part.path, 'some.log'), noise(die, 1, 50))
     fs.appendFileSync(die.pick(files), 'changed')

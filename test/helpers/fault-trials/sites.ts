@@ -69,6 +69,7 @@ async function fileSite(die: Dice, destination: DestinationName, role: Role): Pr
     async night() {
       home.now += DAY_SECONDS * 1000
       if (nights++ > 0) liveOn(die, service)
+
       fs.writeFileSync(path.join(service.parts[0]!.path, 'today.bin'), newData(nights))
       home.remember(service)
       return (await home.backUp([service])).get(NAME)!
@@ -98,6 +99,7 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
     const volumes = world.store.of('volumes')
     for (const volume of [...volumes.values()]) {
       if (volume.content !== 'backup' || fs.existsSync(fileOf(volume.volid))) continue
+
       const archive = execFileSync('zstd', ['-q', '-1'], {input: data})
       fs.writeFileSync(fileOf(volume.volid), archive)
       volumes.update(volumeKey(volume), {size: archive.length, used: archive.length})
@@ -155,6 +157,7 @@ function copyOnDisk(die: Dice, home: TrialHome, destination: DestinationName): {
   if (destination === 'archive folder') {
     return {settings: {name: COPY, root, backend: 'files'}, tamperer: archiveTamperer(die, root)}
   }
+
   putQuickRepository(root)
   const settings = {name: COPY, repository: root, repository_password: QUICK_PASSWORD}
   return {settings, tamperer: resticTamperer(die, root, root)}

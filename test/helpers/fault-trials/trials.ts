@@ -70,6 +70,7 @@ async function liveWell(
 ): Promise<void> {
   for (let day = die.between(2, 4); day > 0; day--) {
     for (const service of services) home.remember(service)
+
     const complaints = await home.backUp(services)
     const states = await home.status()
     for (const {name} of services) {
@@ -105,11 +106,14 @@ export async function retentionTrials(seed: number, services: number, backend: s
     for (let round = 0; round < 8; round++) {
       const fault = die.chance(0.2) ? {tar: 'exit 2', restic: '[ "$1" != backup ] && exec "$real" "$@"; exit 1'} : {}
       for (const [name, script] of Object.entries(fault)) home.program('faulty', name, script)
+
       for (const service of made) home.remember(service)
+
       const complaints = await home.backUp(made)
       home.clearFaults()
       for (const service of made) {
         if (complaints.get(service.name)!.length > 0) continue
+
         const all = [...kept.get(service.name)!, {time: secondOf(home.now), group: service.name}]
         const marks = marksByDefinition(all, rules, ZONES[0]!)
         const expected = all.filter((_, index) => marks[index] === 'keep')
@@ -148,7 +152,9 @@ async function goWrong(home: TrialHome, service: TrialService, die: Dice, report
   fault.before?.(place)
   const after = contentsOf(service)
   if (fault.losesFiles) home.remember(service)
+
   for (const [name, script] of Object.entries(fault.programs?.(place) ?? {})) home.program('faulty', name, script)
+
   const complaints = await home.backUp([service])
   home.clearFaults()
   fault.repair?.(place)
@@ -161,6 +167,7 @@ async function goWrong(home: TrialHome, service: TrialService, die: Dice, report
   const title = `${home.backend}, ${fault.name}, ${service.name}`
   const isNamed = fault.names(place).some((word) => said.includes(word))
   if (!isNamed) report.silent.push(`${title}: ${said}`)
+
   const lies = await home.lies(service, await promised(home, service, status))
   report.differences.push(...lies.map((line) => `${title}: ${line}`))
   fault.cleanUp?.(place)

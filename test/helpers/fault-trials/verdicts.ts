@@ -162,6 +162,7 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   if (complaints.length > 0 || newest === undefined || older === undefined) {
     return [`two ordinary nights failed: ${complaints.join('; ')}`]
   }
+
   const expectState = async (state: Verdict['state']): Promise<void> => {
     const status = (await home.status()).get(service.name)!
     if (status.state !== state) throw new Error(`expected the state ${state}: ${JSON.stringify(status)}`)
@@ -177,6 +178,7 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   let expected = verdict
   if (isSuperseded) expected = {...verdict, state: 'ok'}
   if (isMissed) expected = {...verdict, state: 'problem'}
+
   const deviations: string[] = []
   if (observer === 'status') await home.status()
   if (observer === 'the next night') complaints.push(...(await site.night()))
@@ -200,16 +202,19 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   }
 
   if (findings.some((finding) => finding.destination !== copy)) deviations.push('a finding names another destination')
+
   const alerts = home.alertsOf(service)
   const failureAlerts = isNightFailed && copy === undefined ? 1 : 0
   if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts) {
     deviations.push(`alerts: ${JSON.stringify(alerts)}`)
   }
+
   if (verdict.state === 'unknown') return deviations
 
   const hasNewReplica = verified.some(({id}) => id !== newest.id && id !== older.id)
   if (observer === 'the next night' && !isNightFailed && !hasNewReplica) {
     deviations.push(`no new replica: ${complaints.join('; ')}`)
   }
+
   return [...deviations, ...(await site.lies(verified))]
 }

@@ -10,5 +10,6 @@ export function stubForeignOwner(target: string): void {
     if (stats === undefined || fs.realpathSync(file) !== realTarget) return stats
     return Object.assign(stats, {uid: Number(stats.uid) + 1, gid: Number(stats.gid) + 1})
   }
+
   sinon.stub(fs, 'statSync').callsFake(stub as typeof fs.statSync)
 }

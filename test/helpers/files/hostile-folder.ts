@@ -61,8 +61,10 @@ const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
     const [archive = '', id = ''] = /^(.*)\.(?:tar\.zst|json|files\.gz)$/.exec(path.basename(file)) ?? []
     const manifest = path.join(root, 'photos', `${id}.json`)
     if (archive === '' || !files.includes(manifest)) return
+
     const text = readJson(manifest)
     if (text === undefined) return
+
     const content = fs.readFileSync(die.pick(evil))
     const name = die.pick([id, '2030-01-01T00-00-00Z-20300101-000000-evil'])
     const {signature, ...known} = JSON.parse(text.replaceAll(id, name)) as Record<string, unknown>
@@ -173,6 +175,7 @@ export async function hostileTrials({
   let good = 0
   try {
     for (const directory of [source, path.join(outside, 'etc'), at('evil')]) fs.mkdirSync(directory, {recursive: true})
+
     fs.writeFileSync(path.join(outside, 'etc/passwd'), 'root')
     const evil = evilArchives(at('evil'), outside, source)
     const service: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [source], exclude: []}
@@ -201,6 +204,7 @@ export async function hostileTrials({
       })
       const [made] = results
       if (made?.ok !== true) throw new Error(`no backup: ${JSON.stringify(made)}`)
+
       contents.set(made.value.backup, text)
     }
 
@@ -216,10 +220,12 @@ export async function hostileTrials({
         const files = names.map((name) => path.join(folder, name)).filter((file) => fs.lstatSync(file).isFile())
         const small = files.filter((file) => fs.statSync(file).size < 1e8)
         if (small.length === 0 || die.between(0, rate) > 0) return
+
         const deed = die.pick(DEEDS)
         deeds.push(deed.name)
         deed({die, root, outside, evil, files: small}, die.pick(small))
       }
+
       fs.rmSync(root, {recursive: true, force: true, maxRetries: 10})
       fs.cpSync(pristine, root, {recursive: true, preserveTimestamps: true})
       write('now')
@@ -238,12 +244,15 @@ export async function hostileTrials({
 
         const chosen = await chooseBackup(autopilot, service)
         if (chosen.isErr()) return undefined
+
         const order = {from: chosen.value, inPlace: true}
         const plan = await autopilot.part(RestoreRuns).preview(service, order, false)
         if (plan.isErr()) return undefined
+
         const restored = await autopilot.part(RestoreRuns).restore(service, order)
         return restored.isOk() ? chosen.value.id : undefined
       }
+
       let timer: NodeJS.Timeout | undefined
       const late = new Promise<string>((resolve) => (timer = setTimeout(resolve, FOREVER_MS, 'no end')))
       const restored = await Promise.race([work(), late])
@@ -251,6 +260,7 @@ export async function hostileTrials({
       programs.onStart = () => {}
       database.close()
       if (restored !== undefined) good++
+
       const now = fs.readFileSync(path.join(source, 'a'), 'utf8')
       const expected =
         restored === undefined ? [...contents.values(), 'now'] : isTest ? ['now'] : [contents.get(restored)]

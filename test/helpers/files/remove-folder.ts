@@ -9,5 +9,6 @@ export function removeFolder(folder: string): void {
     .filter((mountPoint) => mountPoint.startsWith(`${folder}/`))) {
     execFileSync('umount', [point])
   }
+
   fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
 }

@@ -58,6 +58,7 @@ export async function startCreationLab(pveVersion: '8.4' | '9.2'): Promise<Creat
   const image = `http://127.0.0.1:${(web.address() as AddressInfo).port}/debian-12.qcow2`
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-guests-'))
   for (const [name, text] of Object.entries(FILES)) fs.writeFileSync(path.join(cwd, name), text.replace('IMAGE', image))
+
   await cluster.run(['proxmox', 'lxc', 'template', 'playground', '--yes'])
   return {
     cluster,

@@ -213,9 +213,11 @@ async function nameTrial(
     for (const name of NAMES) {
       if (names.filter((other) => other === name).length > 1) wrongs.push(`two guests are ${name}`)
     }
+
     if (ends.includes('ambiguous-name') || ends.includes('unexpected')) {
       wrongs.push('a command does not know what to do')
     }
+
     if (wrongs.length > 0) return [`seed ${seed}: ${wrongs.join(', ')} after:`, ...history]
   }
 
@@ -250,6 +252,7 @@ export async function nameTrials(
       await cluster.stop()
     }
   }
+
   await Promise.all(Array.from({length: parallel}, work))
   return {wrongs, outcomes: [...outcomes].sort().map(([what, times]) => `${what}: ${times}`)}
 }

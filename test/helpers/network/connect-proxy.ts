@@ -23,6 +23,7 @@ export async function connectProxy(port: number, login?: string): Promise<Connec
     targets.push(url)
     clients.push(client.on('error', () => {}))
     if (headers['proxy-authorization'] !== expected) return void client.end('HTTP/1.1 407 Who are you\r\n\r\n')
+
     client.write('HTTP/1.1 200 OK\r\n\r\n')
     pipeline(client, net.connect(port, '127.0.0.1'), client, () => {})
   })

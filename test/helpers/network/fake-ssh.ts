@@ -48,6 +48,7 @@ exec /bin/sh -c "$*"
   const read = (file: string): string[][] => {
     const log = path.join(folder, file)
     if (!fs.existsSync(log)) return []
+
     const words = fs.readFileSync(log, 'utf8').split('\0').slice(0, -1)
     const calls: string[][] = [[]]
     for (const word of words) {
@@ -73,5 +74,6 @@ export function forbidSsh(folder: string): {calls(): string} {
   for (const name of ['ssh', 'scp', 'sftp', 'ping']) {
     fs.writeFileSync(path.join(folder, name), `#!/bin/sh\necho "${name} $*" >>'${log}'\nexit 255\n`, {mode: 0o755})
   }
+
   return {calls: () => (fs.existsSync(log) ? fs.readFileSync(log, 'utf8') : '')}
 }

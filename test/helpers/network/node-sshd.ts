@@ -22,7 +22,9 @@ export async function startNodeSshd(node: string): Promise<NodeSshd> {
   const at = (name: string) => path.join(home, name)
   const program = (name: string, text: string) => fs.writeFileSync(at(name), `#!/bin/sh\n${text}\n`, {mode: 0o755})
   for (const name of ['bin', 'client']) fs.mkdirSync(at(name))
+
   for (const name of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(name)])
+
   const port = await freePort()
   fs.writeFileSync(at('known'), `[127.0.0.1]:${port} ${fs.readFileSync(at('host.pub'), 'utf8')}`)
   program('bin/whoami', 'echo root')
@@ -38,6 +40,7 @@ export async function startNodeSshd(node: string): Promise<NodeSshd> {
 StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HOME=${home} PATH=${at('bin')}:/usr/bin:/bin\n`,
   )
   if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})
+
   const server = spawn('/usr/sbin/sshd', ['-D', '-e', '-f', at('config')], {stdio: ['ignore', 'ignore', 'pipe']})
   await once(server.stderr, 'data')
   return {

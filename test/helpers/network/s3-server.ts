@@ -32,6 +32,7 @@ export class S3Server {
     })
     this.#server.on('connection', (socket: Socket) => {
       if (this.outage === 'away') return void socket.destroy()
+
       this.#sockets.add(socket)
       socket.on('close', () => this.#sockets.delete(socket))
     })
@@ -71,6 +72,7 @@ export class S3Server {
 
   async stop(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy()
+
     await new Promise((resolve) => this.#server.close(resolve))
   }
 
@@ -82,6 +84,7 @@ export class S3Server {
     if (this.outage === 'silent') return
     if (this.refusal !== undefined) return refuse(response, this.refusal.status, this.refusal.code)
     if (key === '') return this.#bucket(bucket, url, response)
+
     this.onRequest?.(request.method ?? '', key)
     const stored = this.objects.get(key)
     if (request.method === 'PUT') {
@@ -114,6 +117,7 @@ export class S3Server {
       this.received += piece.length
       this.cutAfter -= piece.length
       if (this.cutAfter <= 0) this.cut()
+
       pieces.push(piece)
     }
 
@@ -123,6 +127,7 @@ export class S3Server {
   #bucket(bucket: string, {searchParams}: URL, response: ServerResponse): void {
     if (searchParams.has('location')) return send(response, '<LocationConstraint/>')
     if (!searchParams.has('list-type')) return void response.end()
+
     const [prefix, delimiter] = [searchParams.get('prefix') ?? '', searchParams.get('delimiter') ?? '']
     const after = searchParams.get('continuation-token') ?? searchParams.get('start-after') ?? ''
     const found = [...this.objects.keys()].sort().filter((key) => key.startsWith(prefix) && key > after)

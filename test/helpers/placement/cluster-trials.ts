@@ -76,8 +76,10 @@ export function explainTrial(seed: number): Promise<string[]> {
       const done = await cluster.run([...argv, '--json'])
       const {error, ranked = [], rejected = error?.details?.rejected ?? []} = done.json()
       if (done.exitCode !== (ranked.length > 0 ? 0 : 8)) faults.push(`${guest.vmid}: exit ${done.exitCode}`)
+
       const names = [...ranked, ...rejected].map(({node}: Row) => node).sort()
       if (names.join() !== oracle.nodes().sort().join()) faults.push(`${guest.vmid}: ${names.join()} are explained`)
+
       for (const {node} of ranked as Row[]) {
         const {hard} = oracle.obstacles(guest, node, {localDisks})
         if (hard.size > 0) faults.push(`${guest.vmid} may go to ${node}, against ${[...hard].join()}`)
@@ -107,6 +109,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     const {cluster, die, env, faults, oracle} = trial
     const up = oracle.nodes().filter((node) => oracle.isUp(node) && !oracle.inMaintenance(node))
     if (oracle.nodes().length < 2 || up.length === 0) return
+
     const node = die.pick(up)
     const localDisks = die.chance(0.5)
     const ceiling = die.chance(0.25) ? die.pick([60, 80, 95]) : 90
@@ -125,6 +128,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     if (dry.exitCode !== 0 || cluster.requests.some(({method}) => method !== 'GET')) {
       faults.push(`a plan ends with ${dry.exitCode}, or has changed something: ${dry.stdout}`)
     }
+
     checkPlan(trial, node, plan, request)
 
     watchMemory(trial, ceiling / 100)
@@ -141,6 +145,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
       ) {
         faults.push(`what is not possible ends with ${drained.exitCode}, or has changed something`)
       }
+
       return
     }
 
@@ -156,10 +161,12 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     if (planned.some((vmid) => !moved.has(vmid)) || moved.size !== planned.length) {
       faults.push(`moved ${[...moved.keys()].join()} instead of ${planned.join()}`)
     }
+
     for (const [vmid, state] of after) {
       if (moved.has(vmid) && (state.node !== moved.get(vmid) || state.status !== before.get(vmid)?.status)) {
         faults.push(`${vmid} is ${state.status} on ${state.node}, and was to go to ${moved.get(vmid)}`)
       }
+
       if (!touched.has(vmid) && JSON.stringify(state) !== JSON.stringify(before.get(vmid))) {
         faults.push(`${vmid} has changed, and was to stay`)
       }
@@ -167,10 +174,13 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
 
     const home = await run('return', node, ...parallel)
     if (home.exitCode !== 0) faults.push(`the return ends with ${home.exitCode}: ${home.stdout}`)
+
     const changed = differ(before, states(oracle))
     if (changed !== '') faults.push(`not as before: ${changed}`)
+
     const journals = path.join(env['HOMELAB_STATE_DIR']!, 'drains')
     if (existsSync(journals) && readdirSync(journals).length > 0) faults.push('a journal is left')
+
     faults.push(...brokenAtRest(oracle.world).filter((fault) => !fault.includes('stays locked')))
   })
 }
@@ -230,6 +240,7 @@ function checkPlan(
   ) {
     faults.push(`${reported.join()} are in the plan`)
   }
+
   const coming = new Map<string, number>()
   for (const {to, vmid} of plan.moves) {
     const guest = oracle.guest(vmid)!
@@ -243,6 +254,7 @@ function checkPlan(
   for (const [to, bytes] of coming) {
     if (oracle.promised(to) + bytes > request.ceiling * oracle.total(to)) faults.push(`${to} is to be too full`)
   }
+
   const running = here.filter(({run}) => run !== undefined)
   const stays = plan.blocked.filter(({vmid}) => oracle.guest(vmid)?.run !== undefined)
   if (stays.length > 0 && running.length <= MAX_TO_SEARCH && canLeave(oracle, node, running, request)) {
@@ -269,6 +281,7 @@ function canLeave(
     return ways[index]!.some((to) => {
       const load = loads.get(to)! + oracle.memoryOf(guest)
       if (load > request.ceiling * oracle.total(to)) return false
+
       loads.set(to, load)
       const done = place(index + 1)
       loads.set(to, load - oracle.memoryOf(guest))

@@ -62,10 +62,13 @@ export class Mortal {
 
   act<T>(change: () => T): T {
     if (this.#dead) throw new Killed()
+
     this.acts++
     if (this.acts !== this.diesAt) return change()
+
     this.#dead = true
     if (this.after) change()
+
     throw new Killed()
   }
 }
@@ -105,6 +108,7 @@ export class DrainLab {
   private pass(): void {
     for (const task of this.#tasks.values()) {
       if (task.over || task.endsAt > this.clock.now()) continue
+
       task.over = true
       task.end()
     }
@@ -210,6 +214,7 @@ export class DrainLab {
     return okAsync(
       this.task(to === 'running' ? 'qmstart' : 'qmshutdown', guest, () => {
         if (guest.status === to) this.wrongs.push(`${guest.vmid} became ${to} twice`)
+
         guest.status = to
       }),
     )

@@ -39,13 +39,16 @@ async function drainTrial(seed: number): Promise<{wrongs: string[]; kills: numbe
     const {drains} = lab.process(mortal)
     const plan = await drains.plan('n1', {parallel, blocked: 'shutdown', withStopped}, PATIENCE)
     if (plan.isErr()) return plan.error
+
     const done = await plan.value.apply(PATIENCE)
     return done.isErr() ? done.error : undefined
   }
+
   const home = (lab: DrainLab, mortal: Mortal) => async (): Promise<Failure | undefined> => {
     const {returns} = lab.process(mortal)
     const plan = await returns.plan('n1', parallel, PATIENCE)
     if (plan.isErr()) return plan.error
+
     const done = await plan.value.apply(PATIENCE)
     return done.isErr() ? done.error : done.value.failed[0]?.error
   }
@@ -68,6 +71,7 @@ async function drainTrial(seed: number): Promise<{wrongs: string[]; kills: numbe
         return
       } catch (error) {
         if (!(error instanceof Killed)) throw error
+
         kills++
         // The next process starts either while tasks still run or after they have finished.
         if (random() < 0.3) lab.rest()

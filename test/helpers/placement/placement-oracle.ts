@@ -89,6 +89,7 @@ export class Oracle {
       if (!this.isUp(guest.node)) hard.add('offline')
       if (guest.config['template'] === 1) fair.add('template')
       if (guest.config['lock'] !== undefined) hard.add('locked')
+
       this.volumes(guest, to, {live, localDisks}, hard, fair)
       this.devices(guest, to, live, hard)
     }
@@ -120,6 +121,7 @@ export class Oracle {
 
       const made = /-cloudinit/.test(shared)
       if (!localDisks && !made) (live && !key.startsWith('unused') ? hard : fair).add('local')
+
       const {type} = this.world.store.of('storages').get(storage)!
       if (snapshots.length > 0 && !key.startsWith('unused')) {
         if (guest.type === 'qemu' && live) hard.add('snapshot')
@@ -131,11 +133,13 @@ export class Oracle {
     for (const {config} of snapshots) {
       for (const {key, storage} of this.disks(config, guest.type)) {
         if (key.startsWith('unused') || this.isShared(storage)) continue
+
         const {type} = this.world.store.of('storages').get(storage)!
         if (guest.type === 'lxc' && type !== 'zfspool') hard.add('snapshot')
         if (guest.type === 'qemu' && live) hard.add('snapshot')
       }
     }
+
     for (const [key, value] of Object.entries(guest.config)) {
       if (
         guest.type === 'lxc' &&
@@ -157,6 +161,7 @@ export class Oracle {
       }
 
       if (!/^(?:hostpci|usb)\d+$/.test(key) || text === 'spice') continue
+
       const id = /mapping=([^,]+)/.exec(text)?.[1]
       if (id === undefined) {
         hard.add('device')
@@ -166,6 +171,7 @@ export class Oracle {
         if (!(Array.isArray(maps) && maps.some((map) => String(map).split(',').includes(`node=${to}`)))) {
           hard.add('mapping')
         }
+
         if (live) hard.add('mapped')
       }
     }
@@ -175,10 +181,12 @@ export class Oracle {
     const sid = `${guest.type === 'qemu' ? 'vm' : 'ct'}:${guest.vmid}`
     const resource = this.world.store.of('haResources').get(sid)
     if (resource === undefined || resource['state'] === 'ignored') return
+
     const group = this.world.store.of('haGroups').get(String(resource['group'] ?? ''))
     if (group !== undefined) {
       this.nodeWish(String(group['nodes']), group['restricted'] === 1, group['nofailback'] !== 1, to, hard, fair)
     }
+
     for (const rule of this.world.store.of('haRules').values()) {
       const members = String(rule['resources']).split(',')
       if (!members.includes(sid)) continue
@@ -207,6 +215,7 @@ export class Oracle {
   ): void {
     const nodes = new Map(text.split(',').map((entry) => [entry.split(':')[0]!, Number(entry.split(':')[1] ?? 0)]))
     if (strict && !nodes.has(to)) hard.add('ha')
+
     const own = nodes.get(to) ?? -1
     const better = [...nodes].some(([node, priority]) => priority > own && this.isUp(node) && !this.inMaintenance(node))
     // HA failback would move the guest away again.

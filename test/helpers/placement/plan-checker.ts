@@ -41,6 +41,7 @@ export function staticFaults(
   const faults: string[] = []
   const node = facts.nodes.find((candidate) => candidate.node === to)
   if (node === undefined || !isUp(to, facts)) return [`${to} is not there`]
+
   for (const disk of guest.needs?.disks ?? []) {
     const copied = disk.kind === 'disk' && !isShared(disk.storage, facts)
     const name = copied ? (policy.storageMap?.[disk.storage] ?? disk.storage) : disk.storage
@@ -55,9 +56,11 @@ export function staticFaults(
   for (const bridge of guest.needs?.bridges ?? []) {
     if (node.bridges !== undefined && !node.bridges.has(bridge)) faults.push(`no ${bridge} on ${to}`)
   }
+
   for (const {kind, mapping} of guest.needs?.devices ?? []) {
     if (node.mappings !== undefined && !node.mappings.has(`${kind}:${mapping}`)) faults.push(`no ${mapping} on ${to}`)
   }
+
   const rule = facts.rules.nodeAffinities.find(({vmids}) => vmids.has(guest.vmid))
   if (guest.ha !== undefined && rule !== undefined) {
     if (rule.strict && !rule.nodes.has(to)) faults.push(`${rule.name} forbids ${to}`)
@@ -78,10 +81,13 @@ function loads(facts: PlacementFacts, where: (guest: PlacementGuest) => readonly
   const now = new Map(facts.nodes.map(({memoryUsedBytes = 0, node}) => [node, memoryUsedBytes]))
   const first = new Map<string, number>()
   for (const guest of facts.guests) first.set(guest.node, (first.get(guest.node) ?? 0) + memoryOf(guest))
+
   for (const [node, used] of now) now.set(node, used - (first.get(node) ?? 0))
+
   for (const guest of facts.guests) {
     for (const node of where(guest)) now.set(node, (now.get(node) ?? 0) + memoryOf(guest))
   }
+
   return now
 }
 
@@ -102,6 +108,7 @@ function crowdFaults(
 
   for (const {affinity, name, vmids} of facts.rules.resourceAffinities) {
     if (affinity === 'positive') continue
+
     const members = facts.guests.filter(({vmid}) => vmids.has(vmid))
     for (const [index, member] of members.entries()) {
       for (const other of members.slice(index + 1)) {
@@ -171,6 +178,7 @@ export function playMoves(
       running.push(group)
       for (const {copies = [], from, to, vmid} of group) {
         if (at.get(vmid)?.join() !== from) faults.push(`${vmid} is not on ${from}`)
+
         at.set(vmid, [from, to])
         for (const {bytes, to: storage} of copies) {
           const left = (room.get(`${to}/${storage}`) ?? 0) - bytes
@@ -199,6 +207,7 @@ function groups(moves: readonly PlannedMove[]): PlannedMove[][] {
   const done = new Set<number>()
   return moves.flatMap((move) => {
     if (done.has(move.vmid)) return []
+
     const group = moves.filter(({vmid}) => vmid === move.vmid || move.with?.includes(vmid))
     for (const {vmid} of group) done.add(vmid)
     return [group]
@@ -216,8 +225,10 @@ export function mostThatLeave(
   const units: PlacementGuest[][] = []
   for (const guest of facts.guests) {
     if (!leaving.has(guest.node) || !runs(guest) || seen.has(guest.vmid)) continue
+
     const unit = tiedTo(guest.vmid, facts).filter(({node}) => leaving.has(node))
     for (const {vmid} of unit) seen.add(vmid)
+
     units.push(unit)
   }
 
@@ -226,6 +237,7 @@ export function mostThatLeave(
   const isPossible = (): boolean => {
     const where = (guest: PlacementGuest) => [moved.get(guest.vmid) ?? guest.node]
     if (tieFaults(facts, moved).length > 0) return false
+
     const now = loads(facts, where)
     for (const node of new Set(moved.values())) {
       const memory = facts.nodes.find((candidate) => candidate.node === node)?.memoryBytes
@@ -238,6 +250,7 @@ export function mostThatLeave(
       const to = moved.get(guest.vmid)
       for (const disk of to === undefined ? [] : (guest.needs?.disks ?? [])) {
         if (disk.kind !== 'disk' || isShared(disk.storage, facts)) continue
+
         const key = `${to}/${policy.storageMap?.[disk.storage] ?? disk.storage}`
         need.set(key, (need.get(key) ?? 0) + (disk.bytes ?? 0))
       }
@@ -253,6 +266,7 @@ export function mostThatLeave(
 
   const tryFrom = (index: number, placed: number): void => {
     if (placed + units.length - index <= most) return
+
     const unit = units[index]
     if (unit === undefined) {
       most = placed
@@ -262,15 +276,18 @@ export function mostThatLeave(
     if (unit.every((guest) => mayLeave(guest, facts, policy))) {
       for (const target of targets) {
         if (unit.some((guest) => staticFaults(guest, target, facts, policy).length > 0)) continue
+
         for (const {vmid} of unit) moved.set(vmid, target)
         // Target nodes only gain load, so an impossible placement stays impossible.
         if (isPossible()) tryFrom(index + 1, placed + 1)
+
         for (const {vmid} of unit) moved.delete(vmid)
       }
     }
 
     tryFrom(index + 1, placed)
   }
+
   tryFrom(0, 0)
   return {groups: units.length, placed: most}
 }

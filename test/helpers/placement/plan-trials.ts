@@ -52,6 +52,7 @@ export function tryPlans(seed: number): string[] {
     if (plan.exhaustive && moved.size !== placed) {
       faults.push(`${moved.size} of ${groups} groups leave, ${placed} could`)
     }
+
     if (placed === groups && plan.blocked.some(({running}) => running)) faults.push('a complete plan exists')
     if (!plan.exhaustive) faults.push('a small cluster, and not searched to the end')
   }
@@ -74,10 +75,12 @@ function drainFaults(
   if (reported.sort((a, b) => a - b).join() !== here.sort((a, b) => a - b).join()) {
     faults.push(`guests forgotten or told twice: ${reported.join()} of ${here.join()}`)
   }
+
   for (const {to, vmid} of plan.moves) {
     const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (leaving.has(to)) faults.push(`${vmid} goes to ${to}, which is to be empty`)
     if (!mayLeave(guest, facts, policy)) faults.push(`${vmid} may not leave`)
+
     faults.push(...staticFaults(guest, to, facts, policy).map((fault) => `${vmid}: ${fault}`))
   }
 
@@ -92,7 +95,9 @@ function drainFaults(
   if (plan.shutdowns.length !== (whenBlocked === 'shutdown' ? stuck.length - stubborn.length : 0)) {
     faults.push('shutdowns')
   }
+
   if (plan.blocked.some(({reason}) => reason === '')) faults.push('a guest is blocked without a reason')
+
   for (const {afterBytes, beforeBytes, ceilingBytes = 0, node, peakBytes} of plan.nodes) {
     if (peakBytes > Math.max(ceilingBytes, beforeBytes) || afterBytes > peakBytes) faults.push(`memory of ${node}`)
   }
@@ -137,6 +142,7 @@ function returnFaults(
     if (facts.guests.find((candidate) => candidate.vmid === vmid)?.node !== to) {
       faults.push(`${vmid} goes to ${to} instead of home`)
     }
+
     faults.push(...staticFaults(guest, to, now, policy).map((fault) => `back: ${vmid}: ${fault}`))
   }
 
@@ -150,6 +156,7 @@ function returnFaults(
   ) {
     faults.push('guests forgotten on the way back')
   }
+
   return faults
 }
 
@@ -167,6 +174,7 @@ function shuffleFaults(facts: PlacementFacts, policy: PlacementPolicy, die: Dice
   for (const {to, vmid} of plan.moves) {
     const guest = facts.guests.find((candidate) => candidate.vmid === vmid)!
     if (!mayLeave(guest, facts, policy)) faults.push(`${vmid} may not leave`)
+
     faults.push(...staticFaults(guest, to, facts, policy).map((fault) => `${vmid}: ${fault}`))
   }
 

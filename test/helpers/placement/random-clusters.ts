@@ -51,6 +51,7 @@ export function randomCluster(seed: number, small: boolean): RandomCluster {
   const names = Array.from({length: small ? die.between(2, 4) : die.between(2, 16)}, (_, index) => `n${index + 1}`)
   const count = small ? die.between(1, 6) : die.between(1, 300)
   if (small && die.chance(0.25)) return puzzle(die)
+
   const strict = die.chance(0.5)
   const bridges = ['vmbr0', 'vmbr1']
   const storages = randomStorages(die, names)
@@ -156,6 +157,7 @@ function randomGuest(
   if (type === 'qemu' && die.chance(0.1)) {
     disks.push({key: 'ide2', storage: die.chance(0.2) ? 'local' : 'nas', kind: 'cdrom'})
   }
+
   const devices: DeviceNeed[] = die.chance(0.08)
     ? [
         {
@@ -202,6 +204,7 @@ function randomRules(die: Dice, guests: readonly PlacementGuest[], names: readon
   for (let index = die.between(0, 6); index > 0; index--) {
     const vmids = new Set([...some()].filter((vmid) => !taken.has(vmid)))
     for (const vmid of vmids) taken.add(vmid)
+
     const nodes = new Map(names.filter(() => die.chance(0.6)).map((node) => [node, die.between(0, 2)] as const))
     nodeAffinities.push({name: `where-${index}`, vmids, nodes, strict: die.chance(0.5)})
   }

@@ -57,6 +57,7 @@ export function randomFixture(seed: number, {calm = false, pveVersion, small = f
     const picked = names.filter(() => die.chance(0.6))
     return picked.length === 0 ? [die.pick(names)] : picked
   }
+
   const halfShared = some()
   const halfLocal = some()
   const storages: FixtureStorage[] = [
@@ -178,6 +179,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
   const fits = (left.get(node) ?? 0) >= mib * 1024 ** 2
   const running = fits && die.chance(0.8)
   if (running) left.set(node, (left.get(node) ?? 0) - mib * 1024 ** 2)
+
   const storage = die.pick(
     ['nas', 'nas', 'nas', 'half', 'local', 'local-lvm', 'fast'].filter(
       (storageId) => storageNodes[storageId]?.includes(node) ?? true,
@@ -189,6 +191,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
       ? `${on}:${on === 'fast' && type === 'lxc' ? `subvol-${vmid}-disk-${index}` : file},size=8G`
       : `${on}:${vmid}/${file}.${type === 'lxc' ? 'raw' : 'qcow2'},size=8G`
   }
+
   const bridge = bridges.get(node)?.has('vmbr1') === true && die.chance(0.3) ? 'vmbr1' : 'vmbr0'
   const mac = `BC:24:11:00:${String(Math.floor(vmid / 100)).padStart(2, '0')}:${String(vmid % 100).padStart(2, '0')}`
   const mapped = (id: string): boolean => mappings.get(id)?.includes(node) === true
@@ -223,6 +226,7 @@ function randomGuest(vmid: number, {bridges, die, left, mappings, names, storage
       },
     }
   }
+
   return {
     vmid,
     type,
@@ -333,6 +337,7 @@ function randomHa(
         resources: [first!, together[0]!].map(sid).join(),
       })
     }
+
     if (apart.length > 0) {
       rules.set('apart', {
         type: 'resource-affinity',
@@ -353,6 +358,7 @@ export async function startRandomCluster({extras, fixture, pveVersion}: RandomFi
   const networks = world.store.of('network')
   for (const [key, record] of [...networks.entries()]) {
     if (record.iface !== 'vmbr0') continue
+
     const name = key.replace(/vmbr0$/, 'vmbr1')
     if (bridges.get(record.node)?.has('vmbr1') === true) networks.put(name, {...record, iface: 'vmbr1'})
     else networks.delete(name)
@@ -371,9 +377,12 @@ export async function startRandomCluster({extras, fixture, pveVersion}: RandomFi
   }
 
   for (const vmid of paused) guests.update(String(vmid), {run: {...guests.get(String(vmid))!.run!, paused: true}})
+
   cluster.simulator.sendUpdates()
   for (const [name, group] of ha.groups) world.store.of('haGroups').put(name, group)
+
   for (const [name, rule] of ha.rules) world.store.of('haRules').put(name, rule)
+
   for (const [sid, resource] of ha.resources) world.store.of('haResources').put(sid, resource)
   if (ha.resources.size > 0) await new Promise((resolve) => setTimeout(resolve, HA_SETTLES_MS))
   if (offline !== undefined) await cluster.simulator.powerOff(offline)

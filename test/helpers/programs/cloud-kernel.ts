@@ -41,6 +41,7 @@ export async function bootCloudKernel({folder, hardware, script}: Boot): Promise
   })
   let output = ''
   for (const stream of [qemu.stdout, qemu.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+
   const [exitCode] = await once(qemu, 'close')
   if (exitCode !== 0) throw new Error(`QEMU failed: ${output}`)
   return output
@@ -56,6 +57,7 @@ export function cloudKernelArguments(folder: string, script: string, commandLine
 function writeInitramfs(folder: string, script: string): void {
   const root = fs.mkdtempSync(path.join(folder, 'root-'))
   for (const name of ['bin', 'dev', 'proc', 'sys']) fs.mkdirSync(path.join(root, name))
+
   const init = ['#!/bin/busybox sh', '/bin/busybox --install -s /bin', LOAD_DRIVERS, script, 'poweroff -f']
   fs.writeFileSync(path.join(root, 'init'), init.join('\n'), {mode: 0o755})
   const steps = `

@@ -65,6 +65,7 @@ export async function waitInContainer(docker: TestDocker, container: string, ...
       if (docker.run('docker', 'inspect', '--format', '{{.State.Running}}', container).trim() !== 'true') {
         throw new Error(docker.run('sh', '-c', 'docker logs "$0" 2>&1', container))
       }
+
       await sleep(200)
     }
   }

@@ -92,6 +92,7 @@ export class TestDocker {
       if (this.#daemon.exitCode !== null || this.#registry.exitCode !== null) {
         throw new Error(fs.readFileSync(this.at('log'), 'utf8').slice(-2000))
       }
+
       await sleep(50)
     }
   }
@@ -181,6 +182,7 @@ async function answers(port: number): Promise<boolean> {
 
 async function ended(child: ChildProcess | undefined): Promise<void> {
   if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
+
   child.kill()
   await once(child, 'exit')
 }

@@ -63,6 +63,7 @@ export class LibvirtTestHost {
     fs.writeFileSync(host.at('bin/ssh'), `#!/bin/sh\nfor line; do :; done\n${enter} sh -c "$line"\n`, {mode: 0o755})
     while (!fs.existsSync(host.inside('/run/libvirt/libvirt-sock')) || !host.#hasOwnMounts()) {
       if (host.#daemon.exitCode !== null) throw new Error('libvirtd has not started')
+
       await sleep(50)
     }
 
@@ -99,6 +100,7 @@ export class LibvirtTestHost {
     const sector = Buffer.alloc(512)
     sector.write(BOOT_SECTORS[boot].replaceAll(' ', ''), 'hex')
     if (boot !== 'blank') sector.write('55aa', 510, 'hex')
+
     this.run('mkdir', '-p', '-m', '755', path.dirname(file))
     fs.writeFileSync(this.inside(file), sector)
     fs.truncateSync(this.inside(file), sizeBytes)
@@ -149,6 +151,7 @@ export class LibvirtTestHost {
   /** Deletes the definition of a domain, its UEFI variables and its TPM state. */
   undefine(name: string): void {
     if (this.virsh('domstate', name) !== 'shut off') this.virsh('destroy', name)
+
     const uuid = this.virsh('domuuid', name)
     this.virsh('undefine', name, '--snapshots-metadata', '--nvram')
     this.run('sh', '-c', 'rm -f /etc/libvirt/qemu/"$1".homelab-* /etc/libvirt/qemu/"$2".homelab', 'sh', uuid, name)

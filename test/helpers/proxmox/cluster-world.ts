@@ -48,6 +48,7 @@ export function openCluster(release: PveVersion = '8.4'): Cluster {
   const world = openWorld(loadSchema(release), {kind: 'stepped'})
   loadFixture(world, 'recorded-cluster', findFixture('recorded-cluster'))
   for (const node of world.store.of('nodes').keys()) world.fingerprints.set(node, 'AA:BB')
+
   startHighAvailability(world, routes)
   const router = new Router(routes, frontDoorChecks, {before: quorumGate, delay: ringDelay})
   let last = ''
@@ -88,6 +89,7 @@ export function openCluster(release: PveVersion = '8.4'): Cluster {
       seconds = (world.clock.nowMs() - began) / 1000
       const upid = /^200 "(UPID:.*)"$/.exec(text!)?.[1]
       if (upid === undefined) return text!
+
       last = upid
       await passUntil(() => world.tasks.get(upid)?.status !== undefined)
       return `task: ${world.tasks.get(upid)!.status}`
@@ -114,6 +116,7 @@ export function openCluster(release: PveVersion = '8.4'): Cluster {
 function errorText(error: unknown): string {
   if (error instanceof ProxyError) return `${error.status} ${error.reason}`
   if (!(error instanceof PveError)) return String(error)
+
   const errors = Object.entries(error.errors ?? {}).map(([key, text]) => `${key}: ${text.trim()}`)
   return [`${error.status} ${error.message.trim()}`, ...errors].join(' | ')
 }

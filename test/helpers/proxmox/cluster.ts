@@ -51,6 +51,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
       before({method, path: to, query}) {
         if (fs.existsSync(haRequests)) {
           for (const line of fs.readFileSync(haRequests, 'utf8').trim().split('\n')) queueCommand(simulator.world, line)
+
           fs.rmSync(haRequests)
         }
 

@@ -48,9 +48,11 @@ function brokenVolumes(world: World): string[] {
     for (const config of configsOf(guest)) {
       for (const [key, value] of Object.entries(config)) {
         if (!DISK_KEY.test(key) || String(value).includes('media=cdrom')) continue
+
         const volid = volumeOf(value)
         const volume = volid === undefined ? undefined : findVolume(world, volid, guest.node)
         if (!volume) continue
+
         const of = users.get(volumeKey(volume)) ?? new Set()
         users.set(volumeKey(volume), of.add(guest.vmid))
       }
@@ -58,6 +60,7 @@ function brokenVolumes(world: World): string[] {
   }
 
   for (const [key, guests] of users) if (guests.size > 1) broken.push(`${key} belongs to ${[...guests].join(' and ')}`)
+
   for (const [key, volume] of world.store.of('volumes').entries()) {
     if (key !== volumeKey(volume)) broken.push(`${volumeKey(volume)} is kept as ${key}`)
     if (!world.store.of('storages').has(volume.storage)) broken.push(`${key} is on no storage`)
@@ -73,6 +76,7 @@ function overfullStorages(world: World): string[] {
   for (const storage of world.store.of('storages').values()) {
     for (const {node} of world.members()) {
       if (!isEnabledOn(storage, node)) continue
+
       const where = isShared(storage) ? '' : node
       let used = storage.usedBytes + (storage.filled?.[where] ?? 0)
       for (const volume of world.store.of('volumes').values()) {
@@ -110,6 +114,7 @@ function unexplainedLocks(world: World): string[] {
       if (lock === 'snapshot-delete' && Object.values(snapshots).some(({snapstate}) => snapstate === 'delete')) {
         return false
       }
+
       // An interrupted rollback also keeps its lock, because only some volumes may have been rolled back.
       if (
         lock === 'rollback' &&
@@ -117,6 +122,7 @@ function unexplainedLocks(world: World): string[] {
       ) {
         return false
       }
+
       return !died.some(({id, type}) => id === String(vmid) || id === '' || (/clone/.test(type) && lock !== 'backup'))
     })
     .map(({config, vmid}) => `guest ${vmid} stays locked (${config['lock']}), and nobody knows why`)

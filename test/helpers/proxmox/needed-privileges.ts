@@ -27,6 +27,7 @@ export class NeededPrivileges {
     const watched: typeof access.privilegesOn = (user, path) => {
       const granted = privilegesOn(user, path)
       if (user !== cluster.simulator.tokenId || path === undefined) return granted
+
       const grant = (privilege: string): Grant => `${/^\/[^/]*/.exec(path)![0]} ${privilege}`
       const isAllowed = (privilege: string): boolean => this.#allowed?.has(grant(privilege)) ?? true
       const left = new Map([...granted].filter(([privilege]) => isAllowed(privilege)))
@@ -34,8 +35,10 @@ export class NeededPrivileges {
         if (granted.has(privilege)) this.#checked.add(grant(privilege))
         return granted.has(privilege) && isAllowed(privilege)
       }
+
       return left
     }
+
     access.privilegesOn = watched
     access.privilegeNames = (user, path) => watched(user, path) as unknown as ReadonlySet<string>
   }
@@ -60,6 +63,7 @@ export class NeededPrivileges {
           this.#allowed = undefined
           return performance
         }
+
         // The result can differ from the first run, because running guests have restarted.
         const whole = await again()
         const isRepeatable = whole.changes.length > 0 === outcome.changes.length > 0
@@ -85,20 +89,24 @@ export class NeededPrivileges {
       for (;;) {
         this.#checked.clear()
         if (await isEnough(all)) return [...all]
+
         const more = [...this.#checked].filter((grant) => !all.has(grant) && isWanted(grant))
         if (more.length === 0) return undefined
+
         for (const grant of more) all.add(grant)
       }
     }
 
     let needed = await extended(checked, () => true)
     if (needed === undefined) return undefined
+
     const tried = new Set<Grant>()
     for (;;) {
       const [grant] = needed
         .filter((candidate: Grant) => !tried.has(candidate))
         .toSorted((a, b) => powerOf(b) - powerOf(a))
       if (grant === undefined) return needed.toSorted()
+
       tried.add(grant)
       const others: readonly Grant[] = needed.filter((other) => other !== grant)
       // The server may take several lesser privileges for a greater one.

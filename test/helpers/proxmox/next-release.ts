@@ -29,6 +29,7 @@ export function playNextRelease({router, world}: Simulator): void {
   sinon.replace(world.schema, 'find', (method, template) => {
     const found = find(method, template)
     if (found === undefined || !/\/(?:qemu|lxc)(?:\/\{vmid\}\/config)?$/.test(template)) return found
+
     const properties = {...found.parameters.properties, [NEW_KEY]: {type: 'string', optional: 1 as const}}
     return {...found, parameters: {...found.parameters, properties}}
   })
@@ -37,8 +38,10 @@ export function playNextRelease({router, world}: Simulator): void {
   const addKeyToNewGuests = (): void => {
     const guests = world.store.of('guests')
     for (const vmid of seen) if (!guests.has(vmid)) seen.delete(vmid)
+
     for (const {config, vmid} of guests.values()) {
       if (seen.has(vmid) || config['lock'] !== undefined) continue
+
       seen.add(vmid)
       guests.update(vmid, {config: {...config, [NEW_KEY]: 'on'}})
     }
@@ -60,6 +63,7 @@ export function playNextRelease({router, world}: Simulator): void {
 function asNextRelease(path: string, data: unknown): unknown {
   if (Array.isArray(data)) return data.map((row) => asNextRelease(path, row))
   if (typeof data !== 'object' || data === null || WITHOUT_FIELDS.test(path)) return data
+
   const version = path.endsWith('/version') ? {release: '11.0', version: '11.0.1'} : {}
   return {...data, ...version, [NEW_FIELD]: 'novel'}
 }

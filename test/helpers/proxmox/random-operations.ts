@@ -182,6 +182,7 @@ export async function live(schema: Schema, history: readonly Operation[]): Promi
     world.tasks.fault = () => undefined
     for (const name of NODES) {
       if (world.node(name).power === 'off') world.bootNode(name)
+
       world.joinNode(name)
     }
 
@@ -205,6 +206,7 @@ function perform(world: World, router: Router, operation: Operation, bugs: strin
 
     case 'boot': {
       if (world.node(operation.node).power === 'off') world.bootNode(operation.node)
+
       break
     }
 
@@ -222,6 +224,7 @@ function perform(world: World, router: Router, operation: Operation, bugs: strin
       const running = [...world.store.of('tasks').values()].filter(({upid}) => world.tasks.isRunning(upid))
       const task = running[operation.which % Math.max(1, running.length)]
       if (task) world.tasks.stop(task.upid)
+
       break
     }
 
@@ -237,6 +240,7 @@ function perform(world: World, router: Router, operation: Operation, bugs: strin
     case 'guest': {
       const guest = world.store.of('guests').get(operation.vmid)
       if (!guest) break
+
       const {method, path, params} = operation.call
       send(world, router, {method, path: `/nodes/${guest.node}/${guest.type}/${guest.vmid}/${path}`, params}, bugs)
       break
@@ -259,6 +263,7 @@ function send(
 ): void {
   const via = world.members().find(({power}) => power === 'on')?.node
   if (via === undefined) return
+
   const note = (error: unknown): void => {
     if (!(error instanceof PveError) && !(error instanceof ProxyError)) {
       bugs.push(`${request.method} ${request.path} ${JSON.stringify(request.params)}: ${(error as Error).stack}`)

@@ -78,6 +78,7 @@ function encodeParams(params: SentParams): {encoded: string; contentType: string
   if ('body' in params && typeof params.body === 'object') {
     return {encoded: JSON.stringify(params.body), contentType: 'application/json'}
   }
+
   return {encoded: new URLSearchParams(params as Record<string, string>).toString(), contentType}
 }
 

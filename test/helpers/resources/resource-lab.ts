@@ -338,6 +338,7 @@ const SETS = new Set(['content', 'nodes', 'privs', 'resources', 'users'])
 function comparable(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(comparable)
   if (typeof value !== 'object' || value === null) return value
+
   const entries = Object.entries(value)
     .filter(([key]) => !GENERATED.has(key))
     .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -110,6 +110,7 @@ export async function rawCluster(cluster: TestCluster): Promise<Record<string, u
     answers[`${owner}/firewall/options`] = withoutGenerated(await get(`${owner}/firewall/options`))
     await list(`${owner}/firewall/rules`, true)
     if (!hasAddresses) return
+
     await list(`${owner}/firewall/aliases`)
     for (const {name} of await list(`${owner}/firewall/ipset`)) await list(`${owner}/firewall/ipset/${String(name)}`)
   }
@@ -118,8 +119,10 @@ export async function rawCluster(cluster: TestCluster): Promise<Record<string, u
   for (const {group} of await list('/cluster/firewall/groups')) {
     await list(`/cluster/firewall/groups/${String(group)}`, true)
   }
+
   await list('/cluster/sdn/zones')
   for (const {vnet} of await list('/cluster/sdn/vnets')) await list(`/cluster/sdn/vnets/${String(vnet)}/subnets`)
+
   for (const {node} of await get('/nodes')) {
     await list(`/nodes/${node}/network`)
     await firewall(`/nodes/${node}`, false)
@@ -143,6 +146,7 @@ export function differencesBetween(expected: unknown, actual: unknown, path = ''
   if (typeof expected !== 'object' || typeof actual !== 'object' || expected === null || actual === null) {
     return [`${path.trim()}: ${JSON.stringify(expected)} != ${JSON.stringify(actual)}`]
   }
+
   const keys = Object.keys({...expected, ...actual})
   return keys.flatMap((key) => differencesBetween((expected as Row)[key], (actual as Row)[key], `${path} ${key}`))
 }

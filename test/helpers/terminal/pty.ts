@@ -45,6 +45,7 @@ export class PtySession {
         const rest = this.output.slice(this.#read)
         const found = typeof text === 'string' ? rest.indexOf(text) : rest.search(text)
         if (found === -1) return
+
         const length = typeof text === 'string' ? text.length : (text.exec(rest)?.[0].length ?? 0)
         this.#read += found + length
         this.#listeners.delete(listener)

@@ -59,8 +59,10 @@ export class Typist implements RawStreams {
   #answerPrompts(): void {
     const [next] = this.#script
     if (!next || !this.#take) return
+
     const at = this.shown.indexOf(next[0], this.#seen)
     if (at === -1) return
+
     this.#seen = at + next[0].length
     this.#script.shift()
     void this.#take(next[1] === undefined ? undefined : Buffer.from(next[1]))

@@ -19,7 +19,9 @@ export class HeldClock implements Timing {
         signal?.removeEventListener('abort', wake)
         resolve()
       }
+
       if (signal?.aborted === true || milliseconds <= 0) return resolve()
+
       signal?.addEventListener('abort', wake)
       this.#sleepers.set(wake, milliseconds)
       this.#notice()
@@ -32,6 +34,7 @@ export class HeldClock implements Timing {
       this.#notice = () => {
         if ([...this.#sleepers.values()].some((ms) => ms >= minMs && ms <= maxMs)) resolve()
       }
+
       this.#notice()
     })
   }

@@ -22,12 +22,14 @@ export async function interruptedUpdate(lab: UpdateLab, seed: number): Promise<v
       if (--left === 0) running.signal('SIGINT')
       return lab.guests.follow(request)
     }
+
     const {exitCode, stdout} = await running
     const why = `seed ${seed}, ${what}, interrupted ${interrupted.length} times: ${stdout}`
     if (exitCode === 130) {
       interrupted.push(left)
       const {run} = JSON.parse(stdout) as {run?: string}
       if (run !== undefined) argv = ['resume', run]
+
       continue
     }
 

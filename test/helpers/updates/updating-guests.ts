@@ -50,6 +50,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     })) {
       fs.writeFileSync(path.join(this.folder, 'bin', name), text, {mode: 0o755})
     }
+
     this.#server = http.createServer((request, response) => {
       response.statusCode = this.works(Number(request.url?.slice(1))) ? 200 : 503
       response.end()
@@ -89,9 +90,11 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
   /** The file `works` may contain the number of checks that will still succeed. */
   works(vmid: number): boolean {
     if (!fs.existsSync(this.disk(vmid, 'works')) || fs.existsSync(this.disk(vmid, 'dead'))) return false
+
     const left = fs.readFileSync(this.disk(vmid, 'works'), 'utf8').trim()
     if (left === '') return true
     if (left === '0') return false
+
     fs.writeFileSync(this.disk(vmid, 'works'), String(Number(left) - 1))
     return true
   }
@@ -100,6 +103,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     ...thisMachine,
     start: async (vmid, words) => {
       if (fs.existsSync(this.disk(vmid, 'dead'))) return {error: 'QEMU guest agent is not running'}
+
       const [file = '', ...args] = words.map((word) => word.replaceAll('/run/', `${this.disk(vmid, 'run')}/`))
       const child = spawn(file, args, {env: {...this.env, DISK: this.disk(vmid)}, stdio: ['ignore', 'pipe', 'pipe']})
       const stdout: Buffer[] = []
@@ -124,6 +128,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
   readonly follow = ({method, path: target}: SentRequest): undefined => {
     const [, vmid = '', rest = ''] = /\/(?:qemu|lxc)\/(\d+)\/(.*)$/.exec(target) ?? []
     if (method !== 'POST' || !fs.existsSync(this.disk(Number(vmid)))) return
+
     const disk = this.disk(Number(vmid))
     const copy = `${disk}.snapshot`
     const [from, to] = rest === 'snapshot' ? [disk, copy] : /^snapshot\/.*\/rollback$/.test(rest) ? [copy, disk] : []

@@ -88,6 +88,7 @@ class UpgradeLab {
     for (const {at, forMs, node} of this.failures.filter((outage) => outage.at <= now)) {
       this.off(this.nodes.get(node)!, at + forMs)
     }
+
     this.failures = this.failures.filter((outage) => outage.at > now)
     for (const node of this.nodes.values()) {
       if (node.installsUntil !== undefined && node.installsUntil <= now) {
@@ -99,6 +100,7 @@ class UpgradeLab {
       if (node.restartsAt !== undefined && node.restartsAt <= now) {
         this.off(node, node.restartsAt + (1 + 6 * this.random()) * MINUTE_MS)
       }
+
       if (node.offUntil !== undefined && node.offUntil <= now) {
         delete node.offUntil
         node.boots++
@@ -118,9 +120,11 @@ class UpgradeLab {
       const node = this.nodes.get(name)!
       return node.offUntil === undefined ? ok(node) : err(failure('unreachable', `${name} does not answer`))
     }
+
     const safe = (name: string, what: string): void => {
       if (!this.isQuorate(name)) this.wrongs.push(`${what} ${name} takes the quorum away`)
     }
+
     return {
       inspect: async (name): Promise<NodeView> =>
         mortal.read(() => {
@@ -164,6 +168,7 @@ class UpgradeLab {
         while (started.isOk() && this.nodes.get(name)!.installsUntil !== undefined) {
           mortal.act(() => this.pass(MINUTE_MS))
         }
+
         return started
           .andThen(() => on(name))
           .andThen(({updated}) => (updated ? ok({warnings: []}) : err(failure('task-failed', 'interrupted'))))
@@ -172,8 +177,10 @@ class UpgradeLab {
         mortal.act(() => {
           const node = this.nodes.get(name)!
           if (node.offUntil !== undefined || bootId !== `${name}-${node.boots}` || node.restartsAt !== undefined) return
+
           safe(name, 'restarting')
           if (!node.oldKernel) this.wrongs.push(`${name} restarts for nothing`)
+
           node.restarts++
           node.restartsAt = this.clock.now() + this.random() * 3 * MINUTE_MS
         })
@@ -192,6 +199,7 @@ class UpgradeLab {
           ) {
             this.wrongs.push(`guests return to ${name} too early: ${JSON.stringify(node)}`)
           }
+
           node.away = false
           return ok(undefined)
         }),
@@ -287,6 +295,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
         for (const [name, {away, oldKernel, restarts, updated}] of nodes) {
           if (away || oldKernel || !updated || restarts > 1) wrongs.push(`${name} ends as ${lab.state()}`)
         }
+
         return {end: lab.state(), kills, stops, wrongs, refused: false}
       }
 
@@ -299,6 +308,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
       }
     } catch (error) {
       if (!(error instanceof Killed)) throw error
+
       kills++
     }
   }

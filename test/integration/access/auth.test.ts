@@ -62,6 +62,7 @@ describe('logging in', () => {
     expect((await run(['context', 'test', 'lab'])).exitCode).to.equal(0)
     for (const file of fs.readdirSync(path.join(folder.path, 'state'), {recursive: true, withFileTypes: true})) {
       if (!file.isFile()) continue
+
       expect(fs.readFileSync(path.join(file.parentPath, file.name), 'utf8')).not.to.include(
         cluster.simulator.tokenSecret,
       )
@@ -185,6 +186,7 @@ describe('logging in', () => {
       if (place === 'the config file') {
         folder.write('config.yaml', folder.read().replace('secretFile: secrets/lab', `secret: ${tokenSecret}`))
       }
+
       const {exitCode, stderr} = await run(
         login('--fingerprint', pin(), '--user', 'root@pam', '--no-create-token', '--secret-stdin'),
         {
@@ -218,10 +220,12 @@ describe('logging in with a new API token', () => {
     response.setHeader('content-type', 'application/json;charset=UTF-8')
     response.end(JSON.stringify({data: value}))
   }
+
   const refuse = (response: ServerResponse) => {
     response.writeHead(403, {'content-type': 'application/json;charset=UTF-8'})
     response.end(JSON.stringify({data: null, message: 'Permission check failed (/, Permissions.Modify)\n'}))
   }
+
   let certificate: TestCertificate
 
   before(async () => {
@@ -328,6 +332,7 @@ describe('logging in with a new API token', () => {
       folder.write('config.yaml', 'contexts: [')
       created(response)
     }
+
     const removal = 'DELETE /access/users/root@pam/token/homelab'
     const removed = await login('--create-token')
     expect([removed.exitCode, server.received.map((request) => nameOf(request)).at(-1)]).to.deep.equal([78, removal])
@@ -380,6 +385,7 @@ describe('logging in with a new API token', () => {
       folder.write(`state/endpoints/${name}`, JSON.stringify({anchor: fingerprint, nodes}), mode)
       return (await runCommand(['auth', 'status'], {configDir: folder.path})).exitCode
     }
+
     const [open, sent, own] = [await status(0o666), other.received.length, await status(0o600)]
     await other.close()
     expect([open, sent, own]).to.deep.equal([3, 0, 0])

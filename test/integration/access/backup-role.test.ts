@@ -44,6 +44,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
     async function grantOnly(command: string, name: string): Promise<void> {
       const acl = cluster.simulator.world.store.of('acl')
       for (const [key, {ugid}] of [...acl.entries()]) if (ugid === TOKEN) acl.delete(key)
+
       const role = await succeed(`auth role "${command}" --name ${name} --token '${TOKEN}'`)
       for (const line of role.json<{commands: string[]}>().commands) await succeed(line.replace(/^homelab /, ''))
     }

@@ -31,6 +31,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       for (const line of role.json<{commands: string[]}>().commands) {
         expect((await lab.run(line.replace(/^homelab /, ''))).exitCode, line).to.equal(0)
       }
+
       return {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json().value}
     }
 
@@ -95,11 +96,13 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     it('covers every recorded use of vm create and lxc create', () => {
       for (const {command, grants, options} of parseRecordedUses(RECORDED_PRIVILEGES[pveVersion])) {
         if (!/^proxmox (?:vm|lxc) create$/.test(command)) continue
+
         const settings: (readonly [string, string])[] = options.map(
           (option) => [option.replaceAll(/^--(?:no-)?|=$/g, ''), ''] as const,
         )
         // This use was recorded with a default for memory in the configuration.
         if (options.join() === '--cores') settings.push(['memory', ''])
+
         const derived = creationGrants(command.includes(' vm ') ? 'qemu' : 'lxc', settings, pveVersion)
         expect(derived, options.join(' ')).to.include.members(grants)
       }

@@ -17,6 +17,7 @@ const NOT_REPEATABLE = /^[!?] |^\$ homelab proxmox node (?:reboot|shutdown|wake)
 /** Returns the command that a scene line runs on the cluster. The privileges of `api` depend on its path. */
 export function commandIn(line: string, commands: Commands): CommandLine | undefined {
   if (!line.startsWith('$ ')) return undefined
+
   const typed = parseCommandLine(splitCommand(line.slice(2)) ?? [], commands)
   return typed !== undefined && /^(proxmox (?!api )|top$)/.test(typed.command) ? typed : undefined
 }
@@ -41,8 +42,10 @@ export async function recordPrivileges(
     const end = all.findIndex((line) => NOT_REPEATABLE.test(line))
     const lines = end === -1 ? all : all.slice(0, end)
     for (const line of all) names.add(wanted(line)?.command ?? '')
+
     const last = lines.findLastIndex((line) => wanted(line) !== undefined)
     if (last === -1) continue
+
     await cluster.simulator.reset()
     await playScene(cluster, {...scene, text: lines.slice(0, last + 1).join('\n')}, (argv, run) => {
       const typed = parseCommandLine(argv, commands)
@@ -67,15 +70,18 @@ class Recorder {
   async perform({command, options}: CommandLine, run: Parameters<Perform>[1]): ReturnType<Perform> {
     const key = [command, ...options.toSorted()].join(' ')
     if (this.#found.get(key)?.changes === true || options.some((option) => NOT_CARRIED_OUT.has(option))) return run()
+
     const {checked, needed, outcome} = await this.privileges.observe(run)
     const changes = outcome.changes.length > 0
     const isEmpty = !changes && /^(\[\])?$/.test(outcome.stdout.trim())
     const isDone = outcome.exitCode === 0 || (outcome.exitCode === 1 && command.endsWith(' diff'))
     if (!isDone || isEmpty || (!changes && this.#found.has(key))) return outcome
+
     // Runs of a command with the same changes and privilege checks need the same privileges.
     const question = `${command} ${changes} ${checked.join()}`
     const grants = this.#answers.get(question) ?? (await needed())
     if (grants === undefined) return outcome
+
     this.#answers.set(question, grants)
     this.#found.set(key, {command, options, grants, changes})
     return outcome

@@ -77,6 +77,7 @@ describe('logging in again', () => {
       const {stderr} = await runCommand(['auth', 'login', url, '--fingerprint', fingerprint], options)
       return stderr.match(/homelab autopilot deploy.*/g)
     }
+
     expect(await advice()).to.equal(null)
     await renew()
     expect(await advice()).to.deep.equal(['homelab autopilot deploy --file /etc/lab.yaml -c lab'])
@@ -90,6 +91,7 @@ describe('logging in again', () => {
     for (const flags of ['', '--yes', `--fingerprint ${old}`]) {
       expect((await run(`auth login ${cluster.simulator.url} ${flags}`)).exitCode).not.to.equal(0)
     }
+
     expect(cluster.requests).to.deep.equal([])
     expect(folder.read()).to.equal(before)
   })
@@ -99,6 +101,7 @@ describe('logging in again', () => {
     for (const role of ['', '--role PVEAuditor', '--role PVEAuditor', '--role PVEVMAdmin', '']) {
       created.push((await login(`--name lab ${WITH_PASSWORD} ${role}`)).json().tokenCreated)
     }
+
     expect(created).to.deep.equal([false, true, false, true, true])
   })
 
@@ -146,6 +149,7 @@ describe('logging in again', () => {
       if (request.path.endsWith('/token/next')) folder.write('config.yaml', invalid)
       return undefined
     }
+
     expect((await login(`--name lab ${WITH_PASSWORD} --token-name next`)).exitCode).to.equal(78)
     expect(secrets()).to.deep.equal(['lab'])
     expect(folder.read('secrets/lab')).to.equal(secret)

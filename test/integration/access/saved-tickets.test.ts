@@ -32,6 +32,7 @@ describe('the tickets on disk', () => {
     const {fingerprint, url} = cluster.simulator
     return ['auth', 'login', url, '--name', name, '--fingerprint', fingerprint, '--user', 'root@pam', ...flags]
   }
+
   const typePassword = (argv: string[]) => answer(cluster, argv, {configDir: folder.path}, [PASSWORD])
 
   it('a login that creates a token saves no ticket', async () => {
@@ -61,6 +62,7 @@ describe('the tickets on disk', () => {
   for (const [ending, argv] of Object.entries(endings)) {
     it(`${ending} deletes the ticket of that context only`, async () => {
       for (const name of ['lab', 'lab-2']) await typePassword(login(name, '--no-create-token'))
+
       expect(filesWithTickets()).to.have.length(2)
       const {exitCode, stderr} = await run(argv())
       expect(exitCode, stderr).to.equal(0)

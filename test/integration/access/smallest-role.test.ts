@@ -61,6 +61,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
           const reply = await cluster.run(['proxmox', 'api', 'get', '/access/permissions', '-d', `path=${path}`], {env})
           return reply.json<Record<string, object>>()[path]
         }
+
         expect(await held('/storage/nas')).to.include.keys(
           'Datastore.Allocate',
           'Datastore.AllocateSpace',

@@ -131,6 +131,7 @@ describe('autopilot add and autopilot edit', () => {
     for (const name of fs.readdirSync('/usr/bin').filter((program) => program !== 'restic')) {
       fs.symlinkSync(`/usr/bin/${name}`, at(`bin/${name}`))
     }
+
     const options = {env: {PATH: at('bin')}}
     const {exitCode, stderr} = await autopilot('add folder photos --name pics', options)
     expect(stderr).to.contain('homelab autopilot add folder photos --name pics --root ~/backups')
@@ -215,6 +216,7 @@ describe('autopilot add and autopilot edit', () => {
     for (const words of ['folder photos', 'copy ./usb', `alert ntfy --server ${url}`]) {
       expect((await succeeds(`add ${words} --dry-run --json`)).json()).to.include({dryRun: true, changed: false})
     }
+
     expect(folder.read(FILE)).to.equal(original)
     expect(fs.readdirSync(at('usb'))).to.deep.equal([])
     expect(fs.existsSync(at('secrets'))).to.equal(false)

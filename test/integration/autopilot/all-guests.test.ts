@@ -43,14 +43,17 @@ describe('an autopilot config file with guests: all', () => {
     })
     return {exitCode, stderr, result: json()}
   }
+
   const status = async (): Promise<Map<string, Row>> => {
     const rows = (await homelab('autopilot', 'status')).result as Row[]
     return new Map(rows.map((row) => [row.name, row]))
   }
+
   const backUp = async (): Promise<readonly string[]> => {
     const {results} = (await homelab('autopilot', 'backup', 'run')).result as {results: {target: string; ok: boolean}[]}
     return results.map(({ok, target}) => `${target} ${ok ? 'ok' : 'failed'}`).sort()
   }
+
   const backupsOf = async (service: string): Promise<readonly string[]> => {
     const {result} = await homelab('autopilot', 'backup', 'list', service)
     return (result as {id: string}[]).map(({id}) => id)
@@ -110,6 +113,7 @@ describe('an autopilot config file with guests: all', () => {
     const rows = await status()
     expect([...rows.keys()]).to.have.members(['db', 'git', 'dns', 'proxy'])
     for (const row of rows.values()) expect(row).to.include({backup: 'unverified', state: 'unknown'})
+
     expect(await backUp()).to.deep.equal(['db failed', 'dns failed', 'git failed', 'proxy failed'])
   })
 
@@ -124,6 +128,7 @@ describe('an autopilot config file with guests: all', () => {
         .to.include('shop ok')
         .and.not.to.include('db ok')
     }
+
     expect(await backupsOf('db')).to.deep.equal([old])
     expect(await backupsOf('shop')).to.have.length(1)
     expect((await status()).get('shop')).to.include({backup: 'ok'})
@@ -192,6 +197,7 @@ describe('an autopilot config file with guests: all', () => {
   it('backs up a VM without a name', async () => {
     await homelab('proxmox', 'api', 'put', '/nodes/pve2/qemu/101/config', '-d', 'delete=name')
     for (const round of [1, 2]) expect(await backUp(), `round ${round}`).to.include('vm-101 ok')
+
     expect((await status()).get('vm-101')).to.include({backup: 'ok'})
   })
 

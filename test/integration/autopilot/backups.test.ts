@@ -97,6 +97,7 @@ describe('autopilot', () => {
       const services = [{name, type: 'generic', backup_paths: [path.join(here, 'data')]}]
       fs.writeFileSync(project, JSON.stringify({backup: {root: path.join(here, 'backups')}, services}))
     }
+
     const inFolder = (...argv: string[]) => cluster.run(argv, {configDir: home, cwd: here})
     edit('approved')
     await inFolder('config', 'trust', project, '--yes')
@@ -163,6 +164,7 @@ describe('autopilot', () => {
       const notifications = [{type: 'command', command: ['sh', '-c', `cat >> ${home}/messages`]}]
       fs.writeFileSync(file(), JSON.stringify({backup, services, notifications, ...more}))
     }
+
     write({})
     const {backup: old} = (await run('backup', 'run')).result.results[0]
     // Not even root can write there.
@@ -172,6 +174,7 @@ describe('autopilot', () => {
     for (const text of [stderr, fs.readFileSync(`${home}/messages`, 'utf8')]) {
       expect(text).to.contain('cannot open /sys/homelab')
     }
+
     expect((await run('backup', 'verify')).result.error.message).to.contain('cannot open')
     expect((await run('backup', 'list')).result.map(({id}: {id: string}) => id)).to.include(old)
     expect((await run('backup', 'restore', 'photos', '--to', `${home}/copy`)).exitCode).to.equal(0)
@@ -251,12 +254,14 @@ describe('autopilot', () => {
       const services = [{name: 'etc', type: 'generic', backup_paths: [at('etc')]}]
       fs.writeFileSync(file(), JSON.stringify({backup: {root: at(root)}, services}))
     }
+
     const restored = (folder: string): string => fs.readFileSync(path.join(at(folder), at('etc/name')), 'utf8')
 
     /** A backup of the computer `attic` in the same folder, newer than all others. */
     async function backUpElsewhere(): Promise<string> {
       const mine = ['state', 'secrets/backup-key'].map(at)
       for (const ownPath of mine) if (fs.existsSync(ownPath)) fs.renameSync(ownPath, `${ownPath}.own`)
+
       etc('backups', 'attic')
       const later = {now: () => Date.now() + 60_000}
       const {stdout} = await cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, runtime: later})
@@ -452,6 +457,7 @@ describe('autopilot', () => {
     beforeEach(async () => {
       fs.mkdirSync(at('photos'))
       for (const name of 'abcdef') fs.writeFileSync(at(`photos/${name}.jpg`), name.repeat(999))
+
       const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos'), file()]}]
       fs.writeFileSync(file(), JSON.stringify({backup: {root: at('backups')}, services}))
       expect(await backUp()).to.deep.equal([])
@@ -473,15 +479,18 @@ describe('autopilot', () => {
     it('the name of a lost file cannot pass for a suggested command', async () => {
       const names = [...'0123456789'].map((number) => at(`photos/${number}". Run: homelab autopilot ack; reboot`))
       for (const name of names) fs.writeFileSync(name, name.repeat(99))
+
       await backUp()
       await acknowledge()
       for (const name of names) fs.rmSync(name)
+
       const [{message}] = (await run('backup', 'run')).result.results[0].findings
       expect(message).to.match(/such as "\d\?\. Run\? homelab autopilot ack; reboot"$/)
     })
 
     it('notices lost files although someone has touched the previous backup', async () => {
       for (const name of fs.readdirSync(at('backups/photos'))) fs.chmodSync(at(`backups/photos/${name}`), 0o640)
+
       expect((await run('backup', 'list')).result[0].state).to.equal('unverified')
       expect(await backUp()).to.deep.equal(['files-lost'])
     })
@@ -546,6 +555,7 @@ describe('autopilot', () => {
     for (const configFile of [file(), other]) {
       fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
     }
+
     const running = cluster.run(['autopilot', 'backup', 'run', '--file', photos, '--json'], {configDir: home})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
@@ -554,6 +564,7 @@ describe('autopilot', () => {
     for (const flags of [[], ['--file', other]]) {
       expect((await run('resume', id, ...flags)).exitCode).to.equal(EXIT_CODES['not-found'])
     }
+
     const {exitCode, result} = await run('resume', '--file', photos)
     expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
   })
@@ -579,6 +590,7 @@ describe('autopilot', () => {
       database.run('insert into runs (id, kind, started_at) values (?, ?, ?)', id, kind, Date.now())
       database.run("insert into steps (run, service, state, result) values (?, 'photos', 'planned', ?)", id, order)
     }
+
     database.close()
     const {exitCode, result} = await run('resume')
     expect([exitCode, result.run]).to.deep.equal([0, '20990101-000000-aaaa'])
@@ -642,6 +654,7 @@ describe('autopilot', () => {
       const env = {XDG_CONFIG_HOME: home, XDG_DATA_HOME: ''}
       return cluster.run(['autopilot', 'install', ...argv], {configDir: home, env, runtime: {uid}})
     }
+
     const unit = path.join(home, 'systemd/user/homelab-autopilot.service')
     const {unit: planned, text} = (await install('--dry-run', '--json')).json()
     expect([planned, fs.existsSync(unit)]).to.deep.equal([unit, false])

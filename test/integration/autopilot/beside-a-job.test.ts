@@ -83,6 +83,7 @@ describe('the autopilot beside a backup job that prunes', function () {
       await refreshTargets(autopilot.fresh(), primaryTargets(autopilot.settings))
       const due = [...runs.unfinished(false), ...runs.jobs.flatMap((job) => runs.due(job))]
       for (const {work} of due) await work(autopilot.signal)
+
       await auditIfDue(autopilot)
       await autopilot.part(Outbox).deliver()
     }

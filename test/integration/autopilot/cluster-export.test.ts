@@ -84,6 +84,7 @@ describe('the daily cluster export', () => {
   it('uses a copy if the export is damaged, and deletes old exports', async () => {
     configure({root: at('main'), retention: {keep_last: 1}, copies: [{name: 'usb', root: at('usb')}]})
     for (day of [0, 1]) await run('autopilot backup run _cluster')
+
     const archives = fs.readdirSync(at('main/_cluster')).filter((name) => name.endsWith('.tar'))
     expect(archives).to.have.length(1)
     const file = at(`main/_cluster/${archives[0]}`)
@@ -97,6 +98,7 @@ describe('the daily cluster export', () => {
       const {resources} = (await run(`diff --since ${since} --json`, 1)).json()
       return new Set(resources.map(({action}: {action: string}) => action))
     }
+
     await run('autopilot backup run')
     await cluster.simulator.powerOff('pve3')
     expect(await actions('0s')).to.have.keys('none', 'unknown')
@@ -117,6 +119,7 @@ describe('the daily cluster export', () => {
     expect((await run('autopilot backup run')).stderr).to.contain('cannot store the recovery bundle')
     expect(fs.existsSync(at('alerts'))).to.equal(false)
     for (day of [3, 4]) await run('autopilot backup run')
+
     const alerts = fs.readFileSync(at('alerts'), 'utf8')
     expect(alerts.match(/"title":"_cluster: cluster configuration is not exported"/g)).to.have.length(1)
     expect((await run('autopilot status')).stderr).to.contain('cannot export the cluster')
@@ -134,6 +137,7 @@ describe('the daily cluster export', () => {
         isWorking = true
         return systemClock.sleep(...args)
       }
+
       const runtime = {now: () => Date.now() + day * DAY_MS, sleep}
       const daemon = cluster.run(['autopilot', 'serve', '--listen', '127.0.0.1:0'], {configDir: home, runtime})
       const isDone = () => (day === 0 ? isWorking : isStored())

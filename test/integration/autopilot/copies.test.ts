@@ -230,6 +230,7 @@ describe('copies at other destinations', () => {
     fs.writeFileSync(at('photos/cat.jpg'), 'meow')
     await backUp(1)
     for (const name of fs.readdirSync(at('main/photos'))) if (!old.includes(name)) fs.rmSync(at(`main/photos/${name}`))
+
     expect((await run('backup', 'restore', 'photos', '--to', at('out'))).stderr).to.contain('using the copy in usb')
     expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('meow')
   })
@@ -258,6 +259,7 @@ describe('copies at other destinations', () => {
     await backUp(0)
     damageNewest()
     for (const name of ['cat.jpg', 'dog.jpg']) fs.writeFileSync(at(`photos/${name}`), 'today')
+
     const {stderr} = await run('backup', 'restore', 'photos', '--path', 'cat.jpg', '--in-place', '--yes')
     expect(stderr).to.contain('using the copy in usb').and.contain('does not stop photos')
     const contents = ['cat.jpg', 'dog.jpg'].map((name) => fs.readFileSync(at(`photos/${name}`), 'utf8'))
@@ -274,6 +276,7 @@ describe('copies at other destinations', () => {
       await backUp(1)
       damageNewest()
       if (isStateLost) fs.rmSync(at('state'), {recursive: true})
+
       expect((await run('backup', 'verify')).exitCode).to.equal(10)
       day = 2
       await run('backup', 'run')
@@ -442,6 +445,7 @@ describe('copies at other destinations', () => {
       expect(await status()).to.include({state: 'ok'})
       expect((await run('status', '--lost', 'home')).result[0]).to.include({place: 'offsite', state: 'ok'})
       for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
+
       const restored = await run('backup', 'restore', 'db', '--from', 'offsite', '--as', 'again')
       expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
     })
@@ -455,14 +459,17 @@ describe('copies at other destinations', () => {
             put({...volume, used: 1e6, data: 1e6} as VolumeRecord)
           }
         }
+
         await cluster.simulator.world.clock.advance(DAY_MS / 1000)
         await backUp(1)
         sync()
         if (!isSeen) volumes().delete(volumeKey(on('pbs').find(({volid}) => volid !== good!.volid)!))
         if (!isSeen) await run('backup', 'list')
+
         await status()
         await run('backup', 'verify', '--from', 'offsite')
         for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
+
         for (const from of [[], ['--from', 'offsite']]) {
           const {stderr} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
           expect(stderr).to.contain(`--backup ${good!.volid.replace('pbs:', 'far:')}`)

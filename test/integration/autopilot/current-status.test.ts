@@ -21,6 +21,7 @@ for (const owner of ['job', 'autopilot'] as const) {
       await createBlog()
       const {api, exitCode, headline, metrics, services} = await lab.outputs()
       for (const rows of [services, api]) expect(rows.find(({name}) => name === 'blog')).to.include({state: 'pending'})
+
       expect(exitCode).to.equal(EXIT_CODES['check-failed'])
       expect(headline).to.equal('warn: 1 of 4 services needs attention')
       expect(metrics).to.contain('backup_ok{service="wiki"} 1').and.not.contain('backup_ok{service="blog"}')
@@ -73,6 +74,7 @@ describe('the status of undelivered alerts', () => {
     await lab.run('autopilot', 'notify', '--summary')
     // The message leaves the queue after 72 hours.
     for (let day = 0; day < 4; day++) await lab.night()
+
     await lab.run('autopilot', 'notify', 'phone')
     const failing = await lab.outputs()
     expect(failing).to.include({exitCode: 0, headline: 'warn: Your infrastructure needs attention'})

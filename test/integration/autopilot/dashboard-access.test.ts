@@ -45,6 +45,7 @@ describe('access to the dashboard', () => {
         printed += String(line)
         if (printed.includes('to log in')) resolve()
       }
+
       const running = runCommand(['autopilot', 'serve', '--listen', `${host}:0`, ...flags], {
         configDir: home.path,
         runtime: {stdout: {isTTY: false, write}},
@@ -189,6 +190,7 @@ describe('access to the dashboard', () => {
     for (const [name, exitCode] of Object.entries({tablet: 6, 'metrics-token': 6, '../x': 2})) {
       expect((await tokenCommand('create', name, '--scope', 'act')).exitCode, name).to.equal(exitCode)
     }
+
     expect((await tokenCommand('revoke', '../tokens/tablet')).exitCode).to.equal(5)
   })
 
@@ -252,6 +254,7 @@ describe('access to the dashboard', () => {
     for (const headers of [bearer(secretIn('dashboard-token')), {'X-Forwarded-For': '192.0.2.1'}]) {
       expect(await status(`${plain}/metrics`, {headers})).to.equal(400)
     }
+
     // The first request is the health probe of deploy and of the Docker image.
     for (const raw of [
       'GET /login HTTP/1.0\r\n\r\n',

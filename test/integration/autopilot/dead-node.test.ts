@@ -84,6 +84,7 @@ describe('alerts about a dead node', () => {
       await cluster.simulator.advance(MINUTE)
       await autopilot.part(Monitor).check(autopilot.settings.monitoring.services, signal, {repeat: false})
       if (minute === 0) await autopilot.part(DoctorMonitor).run()
+
       await autopilot.part(Outbox).deliver()
     }
 

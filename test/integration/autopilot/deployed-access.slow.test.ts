@@ -121,6 +121,7 @@ describe('the access of a deployed autopilot', () => {
     await succeeds(lab.deploy())
     const acl = store().of('acl')
     for (const [key, {path, type}] of [...acl.entries()]) if (path === '/vms/200' && type === 'token') acl.delete(key)
+
     const errors = await validationErrors()
     expect(errors.map(({error}) => error.message)).to.deep.equal([
       'the deployed autopilot is not allowed to list the backups of VMID 200 on nas',

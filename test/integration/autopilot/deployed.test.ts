@@ -55,6 +55,7 @@ describe('a deployed autopilot', () => {
     const env = {...ssh.env, PATH: `${inBox('node')}:${ssh.env.PATH}`, BOX: box, HOME: home.path, ...options.env}
     return cluster.run(['autopilot', ...words], {configDir: home.path, ...options, env})
   }
+
   const deploy = (...words: string[]) =>
     run(['deploy', '--program', inBox('binary'), '--storage', 'local-lvm', '--yes', ...words])
 

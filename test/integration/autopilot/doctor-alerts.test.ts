@@ -98,6 +98,7 @@ describe('doctor findings while the autopilot runs', () => {
       .splice(0)
       .flatMap(({notifications}) => notifications.map(({event, service}) => `${event} ${service}`))
   }
+
   /** Waits for at least one round of HA. At instant speed, advancing the clock does not run any. */
   const haRound = () =>
     new Promise<void>((resolve) => {
@@ -107,6 +108,7 @@ describe('doctor findings while the autopilot runs', () => {
     const {exitCode, stderr} = await cluster.run(argv, {env: ROOT})
     expect(exitCode, stderr).to.equal(0)
   }
+
   const post = (path: string, ...data: readonly string[]): Promise<void> =>
     run('proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair]))
   const fault = (spec: FaultSpec) => cluster.simulator.faults.add(spec)
@@ -115,6 +117,7 @@ describe('doctor findings while the autopilot runs', () => {
     autopilot.state.messages.mute('node pve3', undefined)
     return fault({kind: 'node-offline', node: 'pve3'})
   }
+
   /** Lets a node answer what the simulated hardware cannot. */
   const answer = (path: string, data: unknown) =>
     fault({kind: 'answer', path, data: JSON.stringify(data), times: 'always'})

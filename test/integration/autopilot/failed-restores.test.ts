@@ -127,9 +127,11 @@ describe('following the hints of a failed restore', () => {
         const running = start(inPlace)
         cluster.intercept = (request) => {
           if (request.method !== 'POST' || !/\/(?:lxc|qemu)$/.test(request.path)) return undefined
+
           cluster.intercept = undefined
           return {holdRequest: async () => running.signal('SIGINT')}
         }
+
         const {exitCode, json} = await running
         expect(exitCode).to.equal(130)
         await follow(json().error.hint)
@@ -161,6 +163,7 @@ describe('following the hints of a failed restore', () => {
       const {error} = (await start(inPlace)).json()
       expect(error.code).to.equal('check-failed')
       if (error.hint !== undefined) await follow(error.hint)
+
       expect(contents()).to.deep.equal(['current', 'current'])
     })
 

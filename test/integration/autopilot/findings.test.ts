@@ -39,6 +39,7 @@ describe('autopilot findings', () => {
   async function losePhotos() {
     const held = await backUp()
     for (const name of PHOTOS.slice(1)) fs.rmSync(at(`photos/${name}`))
+
     day = 1
     const newest = await backUp()
     return {held, newest, id: newest.findings![0]!.id}
@@ -49,6 +50,7 @@ describe('autopilot findings', () => {
     day = 0
     fs.mkdirSync(at('photos'))
     for (const name of PHOTOS) fs.writeFileSync(at(`photos/${name}`), name)
+
     configure()
   })
   afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
@@ -76,8 +78,10 @@ describe('autopilot findings', () => {
   it('a critical notice is a problem until ack, survives the state database, and blocks nothing', async () => {
     const files = Array.from({length: 20}, (_, index) => at(`photos/${index}.png`))
     for (const file of files) fs.writeFileSync(file, file)
+
     await backUp()
     for (const file of files) fs.rmSync(file)
+
     day = 1
     const afterLoss = await backUp()
     day = 2
@@ -139,11 +143,13 @@ describe('autopilot findings', () => {
   it('recover uses the newest backup after a loss that is not critical, and the older one stays held', async () => {
     const {held, id} = await losePhotos()
     for (const lost of ['photos', 'homelab-autopilot.yaml', 'state']) fs.rmSync(at(lost), {recursive: true})
+
     const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--yes')
     expect([exitCode, fs.readdirSync(at('photos'))], stdout).to.deep.equal([EXIT_CODES.partial, ['a.jpg']])
     expect(stdout).to.contain(`(finding ${id})`).and.contain(`restore photos --in-place --backup ${held.backup}`)
 
     for (day = 41; day < 44; day++) await backUp()
+
     expect((await run('backup', 'list', 'photos')).stdout)
       .to.contain(held.backup)
       .and.contain(id)
@@ -153,6 +159,7 @@ describe('autopilot findings', () => {
     fs.cpSync(at('photos'), at('old-disk'), {recursive: true, preserveTimestamps: true})
     await losePhotos()
     for (let index = 0; index < 20; index++) fs.writeFileSync(at(`photos/${index}.png`), 'new')
+
     day = 40
     const newest = await backUp()
     fs.rmSync(at('photos'), {recursive: true})
@@ -169,9 +176,11 @@ describe('autopilot findings', () => {
     const others = Array.from({length: 40}, (_, index) => at(`photos/${index}.png`))
     fs.mkdirSync(at('photos/letters'))
     for (const file of [...letters, ...others]) fs.writeFileSync(file, file)
+
     day = 40
     const held = await backUp()
     for (const file of letters) fs.writeFileSync(file, `encrypted ${file}`)
+
     day = 41
     await backUp()
     fs.rmSync(at('photos'), {recursive: true})
@@ -218,6 +227,7 @@ describe('autopilot findings', () => {
   it('restore without arguments does not preselect a newer backup of the emptied folder', async () => {
     const good = await backUp()
     for (const name of PHOTOS) fs.rmSync(at(`photos/${name}`))
+
     day = 1
     await run('backup', 'run')
     fs.rmdirSync(at('photos'))
@@ -272,6 +282,7 @@ describe('autopilot findings', () => {
     expect(afterRestore.findings).to.equal(undefined)
 
     for (const name of PHOTOS.slice(1)) fs.rmSync(at(`photos/${name}`))
+
     day = 4
     await backUp()
     const {findings} = await json('status', 'photos')

@@ -64,6 +64,7 @@ describe('damage to guest backups', () => {
     for (const storage of ['nas', 'local']) {
       await cluster.run(['proxmox', 'storage', 'set', storage, '--content', 'images,rootdir'])
     }
+
     const {error} = await run('restore proxy --in-place --yes', 8)
     expect(await run('restore proxy --in-place --yes --no-safety-copy')).not.to.have.property('safetyCopy')
     const [, test = ''] = /homelab (.*? --full)/.exec(error.hint) ?? []

@@ -79,6 +79,7 @@ describe('everyday tasks for one guest', () => {
     for (const wanted of ['/etc/app.conf', '/etc']) {
       expect((await run(`proxmox backup files db ${wanted} --to .`, 10)).error.message).to.contain('is incomplete')
     }
+
     expect(fs.readdirSync(work)).to.deep.equal([])
   })
 
@@ -88,6 +89,7 @@ describe('everyday tasks for one guest', () => {
     const before = vmids()
     const {error} = await run('autopilot restore db --path /etc/app.conf', EXIT_CODES.usage)
     for (const line of error.hint.split('\n').slice(1)) await run(line.trim().replace('homelab ', ''))
+
     expect(fs.readFileSync(path.join(work, 'app.conf'))).to.deep.equal(CONTENT)
     expect(vmids()).to.deep.equal(before)
   })

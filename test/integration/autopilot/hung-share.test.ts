@@ -195,6 +195,7 @@ describe('a node whose backup share hangs', function () {
 
   it('uses a working share of a stalled node if a flag, a volume ID or the schedule names it', async () => {
     for (const node of ['pve1', 'pve2']) await lab.cluster.simulator.faults.add({kind: 'pvestatd-hang', node})
+
     await lab.cluster.simulator.advance(600)
     const {volume} = (await run('proxmox backup run dns --storage nas --json')).json()
     for (const line of [
@@ -220,6 +221,7 @@ describe('a node whose backup share hangs', function () {
     await lab.cluster.simulator.advance(600)
     expect((await list()).stderr).to.include('596')
     for (const _ of [1, 2, 3]) expect((await list()).stderr).to.include('does not exist or is unreachable')
+
     expect((await run('proxmox api get /nodes')).stdout)
       .to.include('online')
       .and.not.include('unknown')
@@ -251,6 +253,7 @@ describe('a node whose backup share hangs', function () {
         )
       // The first round starts the schedule.
       for (const _ of [1, 2]) await passDay(autopilot, 1)
+
       expect(states()).to.deep.equal(['ok', 'ok', 'ok', 'ok'])
       alerts = []
       const hungAt = lab.cluster.simulator.world.clock.now()
@@ -275,6 +278,7 @@ describe('a node whose backup share hangs', function () {
       expect(await canLogIn()).to.equal(true)
       expect(alerts.join('\n')).to.include('node pve1: cannot be checked').and.include('Affected: mail, photos, wiki')
       for (const alert of alerts) expect(alert).to.include(CAUSE)
+
       expect(backupsOnLocal()).not.to.deep.equal([])
       expect(states()).not.to.include('ok')
 

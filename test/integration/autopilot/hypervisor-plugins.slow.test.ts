@@ -140,6 +140,7 @@ describe('a hypervisor plugin', () => {
     folder = new ConfigFolder()
     folder.write('plugins.d/xen', PLUGIN, 0o755)
     for (const name of ['faults', 'guests/web/on']) folder.write(name, '')
+
     folder.write('guests/web/config', 'memory=1')
     fs.writeFileSync(at('guests/web/disk'), SAVED)
     configure()
@@ -302,6 +303,7 @@ describe('a hypervisor plugin', () => {
     fs.rmSync(at('homelab-autopilot.yaml'))
     fs.mkdirSync(at('guests/homelab-restore-1-2'))
     for (let time = 0; time < 2; time++) await succeed('init', '--yes', '--host', 'plugin:xen')
+
     const found = folder.read('homelab-autopilot.yaml').match(/^ {2}- .*/gm)
     expect(found).to.deep.equal(['  - {name: web, type: plugin-guest, plugin: xen, runs_on: xen1}'])
   })

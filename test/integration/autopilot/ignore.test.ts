@@ -80,6 +80,7 @@ describe('autopilot ignore', () => {
     for (const folder of ['/srv/pho', '/srv/photos/2019', '/srv', '/']) {
       expect((await ignore('--path', folder)).exitCode, folder).to.equal(EXIT_CODES.usage)
     }
+
     await ignore('--path', '/srv/photos/import/may/')
     expect(parse(config()).services[0].volatile).to.deep.equal(['/srv/photos/import/may'])
   })
@@ -88,6 +89,7 @@ describe('autopilot ignore', () => {
     it(`ignore writes a hostile folder name to a ${format} file as one literal pattern`, async () => {
       configure('    volatile: [inbox]\n')
       if (format === 'JSON') fs.writeFileSync(file(), JSON.stringify(parse(config())))
+
       for (const subject of ['/srv/a, b]', '/srv/*?\\ ${HOME}\n#\u001B[2J\u009B']) {
         catalog.saveFinding({...NOTICE, ignore: {setting: 'volatile', subject}})
         const {exitCode, stderr, stdout} = await ignore()

@@ -51,6 +51,7 @@ describe('the backend that autopilot init writes', () => {
     for (const file of ['secrets/backup-key', 'secrets/autopilot-copies']) {
       expect(files[0].text).to.contain(fs.readFileSync(at(file), 'utf8').trim())
     }
+
     expect(JSON.stringify(files)).not.to.contain('RESTIC_PACK_SIZE')
   })
 

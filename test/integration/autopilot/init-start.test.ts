@@ -14,6 +14,7 @@ describe('autopilot init --start without a cluster', () => {
   })
   afterEach(() => {
     if (fs.existsSync(at('pid'))) process.kill(Number(home.read('pid')), 'SIGKILL')
+
     home.remove()
   })
 

@@ -85,6 +85,7 @@ describe('autopilot init with a storage that only the config file has', () => {
     for (const [command] of stderr.matchAll(/proxmox storage add .*/g)) {
       expect((await homelab(splitCommand(command)!)).exitCode).to.equal(0)
     }
+
     expect(storage('backups-2')?.config).to.include({path: '/mnt/usb', is_mountpoint: 'yes'})
     expect((await init([], '--yes')).stderr).not.to.contain('storage')
   })

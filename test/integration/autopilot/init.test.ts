@@ -103,10 +103,12 @@ describe('the storage prompt of autopilot init', () => {
   const guest = (vmid: number, name: string, node: string): Guest => {
     return {vmid, name, node, type: 'qemu', status: 'running', template: false, tags: ['dev']}
   }
+
   const storage = (name: string, node: string, gib: number): NodeStorage => {
     const shared = name === 'nas'
     return {storage: name, node, shared, available: true, content: ['backup'], totalBytes: gib * GIB, usedBytes: 0}
   }
+
   const estimate = (service: string, place: object): ServiceEstimate =>
     ({service, place, backups: {now: 0}, vzdump: {nowBytes: 0, fullBytes: 100 * GIB}}) as ServiceEstimate
   const cluster = {

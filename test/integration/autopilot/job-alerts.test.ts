@@ -140,6 +140,7 @@ describe('the backup audit in the autopilot', () => {
       const jobs = cluster.simulator.world.store.of('backupJobs')
       if (change === 'deleted') jobs.delete('nightly')
       else jobs.update('nightly', {enabled: 0})
+
       expect(titles(await watch())).to.deep.equal([title])
       expect(new Set(states())).to.deep.equal(new Set([state]))
       expect([...(await night()), ...(await night()), ...(await night())]).to.deep.equal([])
@@ -258,6 +259,7 @@ describe('the backup audit in the autopilot', () => {
       const {store} = cluster.simulator.world
       if (removed === 'job') store.of('backupJobs').delete('nightly')
       else store.of('guests').delete('101')
+
       expect(titles(await watch(13 * HOUR)).join()).not.to.contain('resolved')
       expect(codes()).not.to.include('backup-failed')
     })
@@ -306,6 +308,7 @@ describe('the backup audit in the autopilot', () => {
   it('marks only the failed guest, with a read-only token', async () => {
     const acl = cluster.simulator.world.store.of('acl')
     for (const [key] of [...acl.entries()]) acl.update(key, {roleid: 'PVEAuditor'})
+
     await start()
     await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
     expect(titles(await night())).to.deep.equal(['job nightly: backup failed'])

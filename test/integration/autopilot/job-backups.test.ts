@@ -136,6 +136,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
   it('leaves pruning to a backup server, and notices if it does not prune', async () => {
     await start({storage: 'pbs', retention: {last: 1}})
     for (let count = 0; count < 31; count++) await backUp()
+
     expect(findings()).to.deep.equal([])
     await backUp()
     expect([backups().length, findings()]).to.deep.equal([32, ['prune-failed']])

@@ -55,6 +55,7 @@ export class NodeLab {
     for (const [name, text] of Object.entries(PROGRAMS)) {
       fs.writeFileSync(path.join(this.#folder, 'bin', name), `#!/bin/sh\n${variables}\n${text}`, {mode: 0o755})
     }
+
     for (const {ip, node} of this.#nodes) {
       fs.mkdirSync(path.join(this.#folder, ip, 'run'), {recursive: true})
       fs.writeFileSync(path.join(this.#folder, ip, 'name'), `${node}\n`)

@@ -26,6 +26,7 @@ describe('restore tests of guests with devices, bind mounts and raw LXC options'
       now += Math.ceil(milliseconds)
       await (milliseconds >= 1000 ? cluster.simulator.advance(milliseconds / 1000) : new Promise(setImmediate))
     }
+
     const options = {configDir: folder.path, runtime: {now: () => now, sleep}}
     return JSON.parse((await cluster.run(['autopilot', ...argv, '--json'], options)).stdout)
   }

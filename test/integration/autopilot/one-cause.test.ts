@@ -127,6 +127,7 @@ describe('one cause is one alert, with ten guests', function () {
     const guests = cluster.simulator.world.store.of('guests')
     while ([...guests.values()].some(({run}) => !run)) await schedulerRound()
     for (const seconds of [600, HOUR, 4 * HOUR]) await watch(seconds)
+
     await nights(1)
     await watch(6 * HOUR)
     expect(states()).to.deep.equal(['ok'])
@@ -154,6 +155,7 @@ describe('one cause is one alert, with ten guests', function () {
   it('a damaged newest backup', async () => {
     await cluster.simulator.faults.add({kind: 'backup-damage', vmid: 302})
     for (const seconds of [60, 60, HOUR, 13 * HOUR, 2 * HOUR]) await watch(seconds)
+
     expect(titles()).to.deep.equal(['app2: damaged backup'])
     await recover()
     expect(titles()).to.deep.equal(['app2: resolved (damaged backup)'])
@@ -170,8 +172,10 @@ describe('one cause is one alert, with ten guests', function () {
       for (const days of [0.01, 2, 12]) {
         await (isWatched ? watch(days * 24 * HOUR) : cluster.simulator.advance(days * 24 * HOUR))
       }
+
       await schedulerRound()
       for (const {id} of faults) await cluster.simulator.faults.clear(id)
+
       await recover()
       expect(titles()).to.deep.equal(
         isWatched

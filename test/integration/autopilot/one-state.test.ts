@@ -172,13 +172,16 @@ function disagreements({audit, services, when}: Observation, withAutopilot: Obse
     const {codes, state} = audit!.guests.find((guest) => guest.name === service.name || guest.vmid === vmid)!
     // The audit cannot judge the guests of an offline node, whereas the autopilot remembers their problems.
     if (codes.includes('node-offline') && service.state !== 'ok' && twin.state !== 'ok') return []
+
     const others = []
     if (answerOf(twin) !== answerOf(service)) others.push(`autopilot: ${explained(twin)}`)
+
     // The audit only warns about a new guest without a backup.
     const withWarning = service.backup === 'missing' ? 'pending' : 'ok'
     if ((state === 'warning' ? withWarning : state) !== service.state) {
       others.push(`audit: ${state} [${codes.join(' ')}]`)
     }
+
     return others.map((other) => `${service.name} ${when}: job: ${explained(service)} | ${other}`)
   })
 }
@@ -199,6 +202,7 @@ describe('one state, whoever makes the backups', () => {
       const withJob = await play('job', history)
       const withAutopilot = await play('autopilot', history)
       for (const {state} of withJob.flatMap(({services}) => services)) seen.add(state)
+
       const found = withJob.flatMap((observation, index) => disagreements(observation, withAutopilot[index]!))
       expect(found, history.map(({name}) => name).join(', ')).to.deep.equal([])
     })

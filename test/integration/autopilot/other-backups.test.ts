@@ -120,6 +120,7 @@ async function play(cluster: TestCluster, home: ConfigFolder, scenario: Scenario
       for (const name of STORAGES) {
         await simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: name, damage: 'truncated'})
       }
+
       await simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
       continue
     }
@@ -129,6 +130,7 @@ async function play(cluster: TestCluster, home: ConfigFolder, scenario: Scenario
     expect(exitCode, `${step}: ${stderr}`).not.to.equal(1)
     const after = backups().map(({volid}) => volid)
     for (const volume of after) if (!before.includes(volume)) own.add(volume)
+
     const deleted = before.filter((volume) => !after.includes(volume))
     expect(
       deleted.filter((volume) => !own.has(volume)),

@@ -43,6 +43,7 @@ describe('the autopilot without Linux or GNU tar', () => {
     const {exitCode, stderr} = await autopilot(line, options)
     expect(exitCode, stderr).to.equal(EXIT_CODES['not-supported'])
     for (const text of texts) expect(stderr).to.contain(text)
+
     expect(fs.readdirSync(folder.path)).to.deep.equal(before)
   }
 

@@ -119,6 +119,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       for (const service of [scratch, pinned]) {
         expect(await owners(service, {known: [receipt]})).to.deep.equal([SAME_VMID, 'own'])
       }
+
       await forge('intruder', lab.newRun())
       expect(await owners(scratch, {known: [receipt]})).to.deep.equal([SAME_VMID, SAME_VMID, 'own'])
     })
@@ -169,6 +170,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       for (const refused of [await capture(pinned, [receipt]), await capture(pinned, [])]) {
         expect(refused._unsafeUnwrapErr()).to.deep.include({kind: 'conflict', details: {reason: 'guest-replaced'}})
       }
+
       const {components, value} = (await capture(pinned, [receipt], true))._unsafeUnwrap()
       expect(value).to.deep.equal({native: {hypervisor: 'proxmox'}})
       expect(components.map(({name}) => name)).to.deep.equal(['scsi0'])
@@ -213,6 +215,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
         const {replicas} = (await (await lab.open(scratch, second)).list({known: []}))._unsafeUnwrap()
         return replicas.find((replica) => replica.receipt.id === sameName)!.objectId
       }
+
       expect(await objectId()).not.to.equal(original.objectId)
       lab.change(sameName, {notes: `scratch (homelab ${receipt.run} scratch)`})
       expect(await objectId()).to.equal(original.objectId)
@@ -267,6 +270,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       for (const known of [[receipt, beforeMigration], []]) {
         expect((await destination.list({known}))._unsafeUnwrapErr().message).to.contain('the node is offline')
       }
+
       expect((await destination.delete([beforeMigration])).isErr()).to.equal(true)
       expect((await destination.delete([receipt])).isOk()).to.equal(true)
     })
@@ -280,6 +284,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
         const text = "storage 'local' is not online"
         if (outage === 'node') await faults.add({kind: 'node-offline', node})
         else await faults.add({kind: 'fail', path: `/nodes/*/storage/local/**`, text, times: 'always'})
+
         const destination = await lab.open(scratch)
         const results = [
           await destination.list({known: [receipt]}),
@@ -344,6 +349,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
         fs.writeFileSync(lab.fileOf(receipt.id), swapped)
         const reads = [await stream!.read(receive), await file!.read(1000, receive), await file!.prefixChecksum(1000)]
         for (const read of reads) expect(read._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+
         expect(damages).to.have.length(3)
         expect((await (await lab.open(scratch)).verify(receipt, 'full'))._unsafeUnwrap().kind).to.equal('damaged')
       })

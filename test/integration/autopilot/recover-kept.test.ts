@@ -21,6 +21,7 @@ describe('a recovery on a machine whose data survived', () => {
     }
 
     for (const name of ['letters/tax', 'music/song']) site.write(name, name)
+
     const services = [
       {name: 'photos', type: 'generic', backup_paths: [site.at('photos'), site.at('letters')]},
       {name: 'music', type: 'generic', backup_paths: [site.at('music')]},
@@ -29,6 +30,7 @@ describe('a recovery on a machine whose data survived', () => {
     for (const line of ['backup run', 'recovery-kit --yes --to kit.yaml']) {
       expect((await site.homelab('autopilot', ...line.split(' '))).exitCode).to.equal(0)
     }
+
     fs.rmSync(site.at('homelab-autopilot.yaml'))
     site.write('photos/today', 'new')
   })
@@ -36,6 +38,7 @@ describe('a recovery on a machine whose data survived', () => {
 
   it('keeps newer files, restores the empty folders and services, and installs the config file', async () => {
     for (const name of ['letters/tax', 'music/song', photo(0)]) fs.rmSync(site.at(name))
+
     fs.mkdirSync(site.at('music/empty'))
     const plan = await recover('--dry-run')
     expect(plan.stdout).to.contain(`${site.at('letters')} is empty, and will be restored`)
@@ -52,6 +55,7 @@ describe('a recovery on a machine whose data survived', () => {
     for (const name of ['letters/tax', 'music/song', 'photos/today']) {
       expect(fs.existsSync(site.at(name))).to.equal(true)
     }
+
     expect(fs.existsSync(site.at(photo(0)))).to.equal(false)
     expect((await run('backup', 'run')).exitCode).to.equal(0)
   })
@@ -63,6 +67,7 @@ describe('a recovery on a machine whose data survived', () => {
   for (const [kind, lose] of Object.entries(losses)) {
     it(`leaves a folder with ${kind} files alone, holds the backup, and prints a command that repairs it`, async () => {
       for (let index = 0; index < 15; index++) lose(photo(index))
+
       const before = count('photos')
       expect((await recover('--dry-run')).exitCode).to.equal(10)
       const {exitCode, stdout} = await recover('--yes')

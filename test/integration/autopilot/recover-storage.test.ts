@@ -54,6 +54,7 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
   for (const storage of ['nas', 'pbs']) {
     it(`restores every guest from the storage ${storage} alone, and does not start one whose backups ended early`, async () => {
       if (storage === 'pbs') await addPbs()
+
       await run(`autopilot recover --storage ${storage} --yes`, 5)
       await createAndBackUp(500, 'shop', storage)
       await createAndBackUp(501, 'retired', storage)

@@ -150,6 +150,7 @@ describe('autopilot recover', () => {
     const volumes = cluster.simulator.world.store.of('volumes')
     for (const volume of volumes.values()) {
       if (volume.content !== 'backup' || volume.vmid !== 200) continue
+
       volumes.put(volumeKey(volume), JSON.parse(JSON.stringify(volume).replaceAll('local-lvm', 'retired')))
     }
 
@@ -254,6 +255,7 @@ describe('autopilot recover', () => {
     await backUp()
     await run('old', 'autopilot recovery-kit --destination backup --to main.yaml --yes')
     for (const name of ['old', 'usb', 'data']) fs.rmSync(at(name), {recursive: true})
+
     const {stdout} = await run('new', 'autopilot recover --kit main.yaml --yes')
     expect(stdout).to.contain('homelab autopilot backup adopt usb')
     const {stdout: stored} = await run('new', 'autopilot backup run')
@@ -278,6 +280,7 @@ describe('autopilot recover', () => {
       for (const flags of ['--only db', '--yes']) {
         expect((await run('new', `autopilot recover --kit kit.yaml ${flags}`)).stderr).not.to.contain('Has the old')
       }
+
       const {stderr, stdout} = await run('new', 'autopilot recover --kit kit.yaml', EXIT_CODES['not-supported'])
       expect(stdout).to.contain('Services recovered: 3 of 3')
       expect(stderr).to.match(/Has the old autopilot[^]*systemd is not running/)

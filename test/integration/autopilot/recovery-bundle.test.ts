@@ -22,6 +22,7 @@ describe('the recovery bundle and the kit', () => {
     cluster = await startCluster()
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-bundle-'))
     for (const name of ['old', 'new', 'photos']) fs.mkdirSync(at(name))
+
     fs.writeFileSync(at('photos/cat.jpg'), 'cat')
     configure()
   })
@@ -102,6 +103,7 @@ describe('the recovery bundle and the kit', () => {
     expect(fs.statSync(at('kit.yaml')).mode & 0o077).to.equal(0)
     const key = fs.readFileSync(at('old/secrets/backup-key'), 'utf8')
     for (const name of ['old', 'main', 'photos']) fs.rmSync(at(name), {recursive: true})
+
     fs.renameSync(at('usb'), at('mounted'))
     expect((await run('recover --kit kit.yaml --yes', 5, 'new')).stderr)
       .to.contain('no recovery bundle (config backup) found')
@@ -174,6 +176,7 @@ describe('the recovery bundle and the kit', () => {
     // A retry with another path must also update the installed config file.
     as('new', `${recover} --map folder:${at('photos')}=~/mistake`)
     for (const name of ['letters', 'mistake']) fs.rmSync(at(`new/${name}`), {recursive: true})
+
     const output = as('new', `${recover} --map folder:${at('photos')}=~/pictures`)
     expect(output)
       .to.contain(`to ${at('new/letters')}`)

@@ -75,10 +75,12 @@ describe('an upgrade from Proxmox VE 9.2 to 9.3 in the middle of a week', () => 
     // The days end at noon, when the job is not running.
     await simulator.advance(1.5 * DAY - ((now() / 1000) % DAY))
     for (let count = 0; count < 3; count++) await day()
+
     const before = findings()
     alerts.length = 0
     simulator.upgrade('9.3')
     for (let count = 0; count < 4; count++) await day()
+
     expect([alerts, findings()]).to.deep.equal([[], before])
 
     for (const target of targets) {

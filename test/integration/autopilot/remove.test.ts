@@ -58,6 +58,7 @@ describe('autopilot remove, rename and uninstall', () => {
     folder.write(FILE, original)
     folder.write('photos/cat.txt', 'a cat')
     for (let index = 0; index < 20; index++) folder.write(`photos/trip/${index}.jpg`, `picture ${index}`)
+
     fs.mkdirSync(at('usb'))
   })
   afterEach(() => folder.remove())
@@ -80,6 +81,7 @@ describe('autopilot remove, rename and uninstall', () => {
     for (const entry of ['check router 2', 'check router', 'alert webhook', 'usb', `folder ${at('photos')}`]) {
       await run(`remove ${entry} --yes`)
     }
+
     expect(folder.read(FILE)).to.equal(original)
     expect(fs.readdirSync(at('secrets')).filter((name) => name.startsWith('autopilot-'))).to.deep.equal([
       'autopilot-usb-repository_password',
@@ -203,6 +205,7 @@ describe('autopilot remove, rename and uninstall', () => {
 
     for (const isRebuilt of [false, true]) {
       if (isRebuilt) fs.rmSync(at('state'), {recursive: true})
+
       await run('backup run pictures')
       const listed = await backups()
       expect([...new Set(listed.map(({service}) => service))]).to.deep.equal(['pictures'])

@@ -17,9 +17,11 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
   beforeEach(async () => {
     site = new FolderSite()
     for (let index = 0; index < 20; index++) site.write(`photos/${index}.jpg`, `photo ${index}`)
+
     site.write('photos/diary', 'held')
     await run('backup', 'run')
     for (let index = 0; index < 20; index++) fs.rmSync(site.at(`photos/${index}.jpg`))
+
     site.write('photos/diary', 'newest')
     site.days = 10
     newest = (await run('backup', 'run', '--json')).json().results[0].backup
@@ -114,6 +116,7 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     site.days++
     await run('backup', 'run')
     for (const lost of ['photos', 'state', 'known-destinations.json']) fs.rmSync(site.at(lost), {recursive: true})
+
     expect((await run(...recover, '--yes')).exitCode).to.equal(0)
     const {findings = []} = await statusOf(site)
     expect(findings.map(({kind}) => kind)).to.eql(['backup-bypassed'])
@@ -129,6 +132,7 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
 
   it('the alert about a second loss has a command that does not ask about the first', async () => {
     for (let index = 0; index < 40; index++) site.write(`photos/trip/${index}.jpg`, `trip ${index}`)
+
     site.days = 11
     await run('backup', 'run')
     fs.rmSync(site.at('photos/trip'), {recursive: true})
@@ -153,6 +157,7 @@ describe('a restore after files were overwritten', () => {
 
     await run('backup', 'run')
     for (let index = 0; index < count; index++) site.write(`photos/${index}.jpg`, 'encrypted')
+
     site.days = 1
     await run('backup', 'run')
   }

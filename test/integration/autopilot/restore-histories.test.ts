@@ -30,6 +30,7 @@ class Home {
   constructor(retention?: object) {
     fs.mkdirSync(this.source)
     for (const name of NAMES) fs.writeFileSync(path.join(this.source, name), name)
+
     const services = [{name: 'data', type: 'generic', backup_paths: [this.source]}]
     const backup = {root: this.at('backups'), retention}
     fs.writeFileSync(this.at('homelab-autopilot.yaml'), JSON.stringify({backup, services}))
@@ -75,6 +76,7 @@ class Home {
     }
 
     if (event === 'mount' && !isMounted) fs.renameSync(this.at('disk'), this.source)
+
     const id = await this.backUp()
     if (event === 'damage' && id !== undefined) this.#damage(id)
   }
@@ -106,6 +108,7 @@ async function withHistory(
   try {
     await home.backUp()
     for (const day of days) await home.live(day)
+
     await check(home)
   } finally {
     fs.rmSync(home.root, {recursive: true, force: true, maxRetries: 10})
@@ -129,6 +132,7 @@ async function checkAftermath(home: Home, losesConfig: boolean, stateLossAt: num
 
   for (const [index, days] of [1, 100, 300, 1].entries()) {
     if (index === stateLossAt) home.lose('state')
+
     await home.backUp(days)
     expect(home.hasArchive(newest), `the newest backup after ${index + 1} more`).to.equal(true)
   }
@@ -164,6 +168,7 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
         }
 
         for (const name of deleted) fs.rmSync(path.join(home.source, name), {force: true})
+
         const before = filesIn(home.source)
         const missing = await home.run('restore', 'data', '--json')
         const after = filesIn(home.source)

@@ -45,6 +45,7 @@ describe('autopilot serve', () => {
 
     return ended
   }
+
   let ended: Promise<RunOutcome>
   let stop: () => void
 
@@ -134,6 +135,7 @@ describe('autopilot serve', () => {
     const own = read()
     expect(read()).to.equal(own)
     if (process.getuid?.() !== 0) return
+
     fs.chownSync(file, 12_345, 12_345)
     expect(read()).not.to.equal(own)
   })
@@ -151,9 +153,11 @@ describe('autopilot serve', () => {
           for (;;) {
             const shown = await (await fetch(new URL(page, url), {headers})).text()
             if (text.test(shown)) return shown
+
             await systemClock.sleep(20)
           }
         }
+
         write(JSON.stringify({services: [photos, {...photos, name: 'films', health_checks: undefined}]}))
         await until('/api/v1/services', /photos/)
         write('services: [')
@@ -213,6 +217,7 @@ describe('autopilot serve', () => {
     it('rotates a full log file and keeps three old ones', async () => {
       fs.mkdirSync(path.dirname(log))
       for (const suffix of ['', '.1', '.2', '.3']) fs.writeFileSync(log + suffix, `old${suffix}`)
+
       fs.truncateSync(log, 10 * 2 ** 20)
       await serve(() => {})
       expect(fs.readdirSync(path.dirname(log))).to.have.length(4)
@@ -254,6 +259,7 @@ describe('autopilot serve', () => {
       const {error} = outcome.json()
       return [outcome.exitCode, error.code, error.message]
     }
+
     const conflict = await refused(taken)
     other.close()
     expect(conflict).to.deep.equal([6, 'conflict', `cannot listen on ${taken}: the port is in use`])
@@ -345,6 +351,7 @@ describe('autopilot install', () => {
       const options = {configDir: home.path, env: {XDG_CONFIG_HOME: home.path, PATH: '/opt/eve'}, runtime: {uid}}
       return (await runCommand(['autopilot', 'install', '--json'], options)).exitCode
     }
+
     try {
       const unit = 'systemd/user/homelab-autopilot.service'
       expect([await install(), await install()]).to.deep.equal([0, 0])

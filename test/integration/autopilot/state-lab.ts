@@ -79,6 +79,7 @@ export class StateLab {
     await this.#advanceTo('mon 12:00')
     await this.#advanceTo('wed 12:00')
     if (this.owner === 'job') await this.addJob('nas')
+
     await this.night()
     await this.night()
   }
@@ -92,9 +93,11 @@ export class StateLab {
     const sleep = async (ms: number, signal?: AbortSignal) => {
       // Long sleeps are timeouts, which must not fire. Short ones wait for the simulator.
       if (ms >= 10_000) return systemClock.sleep(ms, signal)
+
       await this.simulator.world.clock.sleep(ms / 1000)
       await this.simulator.advance(ms / 1000)
     }
+
     return this.cluster.run([...argv, '--json'], {
       configDir: this.#folder.path,
       runtime: {now: () => this.#now(), sleep},
@@ -117,6 +120,7 @@ export class StateLab {
     await this.#advanceTo(SCHEDULE)
     await this.settle()
     if (this.owner === 'autopilot') await this.run('autopilot', 'backup', 'run', '--poll-interval', '9s')
+
     await this.simulator.advance(2 * HOUR)
   }
 
@@ -127,6 +131,7 @@ export class StateLab {
       await new Promise<void>((resolve) => clock.every(60, resolve))
       await clock.sleep(HOUR)
     } while ([...store.of('tasks').values()].some(({endtime}) => endtime === undefined))
+
     this.simulator.sendUpdates()
   }
 

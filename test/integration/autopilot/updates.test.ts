@@ -34,6 +34,7 @@ describe('autopilot update', () => {
     const service = (name: string, check?: string) => {
       return {name, type: 'generic', backup: false, update: {strategy: 'script', command: 'true', check}}
     }
+
     for (const services of [[service('a', 'false')], [service('a')], [service('a', 'false'), service('b', 'true')]]) {
       lab.folder.write('homelab-autopilot.yaml', JSON.stringify({services}))
       const {exitCode, stderr} = await lab.start('update', '--check', '-o', 'table')

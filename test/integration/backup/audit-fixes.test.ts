@@ -439,8 +439,10 @@ describe('backup audit', () => {
       if (!/\/notifications\/|\/interfaces$/.test(request.path)) {
         problems.push(...requestProblems('7.4', {...request, params}))
       }
+
       return undefined
     }
+
     expect(await audit()).to.deep.include({exitCode: 0, findings: [], skipped: []})
     expect(problems).to.deep.equal([])
 

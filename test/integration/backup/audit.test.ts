@@ -20,14 +20,17 @@ for (const pveVersion of RELEASES) {
       const {json, ...rest} = await cluster.run(['proxmox', ...argv, '--json'])
       return {...rest, result: json()}
     }
+
     const audit = async (...argv: string[]) => {
       const {exitCode, result} = await run('backup', 'audit', ...argv)
       return {exitCode, ...(result as AuditReport)}
     }
+
     const done = async (...argv: string[]) => {
       const outcome = await run(...argv)
       expect(outcome.exitCode, JSON.stringify(outcome.result)).to.equal(0)
     }
+
     const rowOf = async (...argv: string[]) => (await audit(...argv)).guests[0]!
     /** Makes every backup look as if it were so much older. */
     const age = (seconds: number, storage?: string) => {
@@ -117,6 +120,7 @@ for (const pveVersion of RELEASES) {
       await done('backup', 'run', String(vmid), '--storage', 'nas')
       guests.update(vmid, {config})
     }
+
     const doctor = async () => {
       const {exitCode, json} = await cluster.run(['doctor', '--check', 'backups', '--json'])
       const findings: {message: string; subject: string}[] = json().findings
@@ -197,6 +201,7 @@ for (const pveVersion of RELEASES) {
     it('the audit reports that the login may not see the jobs', async () => {
       const access = cluster.simulator.world.store.of('acl')
       for (const [key, {ugid}] of [...access.entries()]) if (ugid === 'auditor@pve') access.delete(key)
+
       access.put('vms', {path: '/vms', type: 'user', ugid: 'auditor@pve', roleid: 'PVEAuditor', propagate: 1} as never)
       const {exitCode, json} = await cluster.run(['proxmox', 'backup', 'audit', '--json'], {env: AUDITOR})
       const {guests, skipped} = json<AuditReport>()

@@ -22,6 +22,7 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
   async function plant(faults: Record<number, BootFault>): Promise<void> {
     const {simulator} = lab.cluster
     for (const [vmid, kind] of Object.entries(faults)) await simulator.faults.add({kind, vmid: Number(vmid)})
+
     await simulator.advance(5)
     await lab.given(`backup run ${Object.keys(faults).join(' ')} --storage nas`)
   }
@@ -83,6 +84,7 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
   it('a container from an OCI image boots if its entry point keeps running', async () => {
     const guests = lab.cluster.simulator.world.store.of('guests')
     for (const vmid of [200, 201]) guests.update(vmid, {config: {...guests.get(vmid)!.config, entrypoint: '/app'}})
+
     await plant({201: 'boot-hang'})
     await lab.given('backup run 200 --storage nas')
     expect((await test('200 201')).map(({result}) => result)).to.deep.equal(['booted', 'failed'])

@@ -23,6 +23,7 @@ describe('a killed backup test', () => {
       if (requests === killAt) child.kill('SIGKILL')
       return undefined
     }
+
     await once(child, 'close')
     lab.cluster.intercept = undefined
     return requests
@@ -45,6 +46,7 @@ describe('a killed backup test', () => {
       const offset = round === 0 ? 0 : createHash('sha256').update(String(round)).digest().readUInt32BE() % total
       await runUntil(1 + offset)
       if (lab.state().guests.length > before.guests.length) roundsWithLeftovers++
+
       await lab.given('backup test proxy --yes')
       expect(lab.state(), `killed at request ${1 + offset} of ${total}`).to.deep.equal(before)
     }

@@ -20,6 +20,7 @@ describe('backup test', function () {
     lab = await backupTestLab({fixture: 'test/fixtures/odd-guests.json'})
     const {faults} = lab.cluster.simulator
     for (const vmid of [104, 202]) await faults.add({kind: 'boot-hang', vmid})
+
     await faults.add({kind: 'init-missing', vmid: 206})
     await lab.given('job create --all --id nightly --storage nas --schedule 02:00')
     await lab.run('job run nightly')
@@ -105,6 +106,7 @@ describe('backup test', function () {
       for (const name of ['200@latest', '200', 'dns']) {
         expect((await test(name)).first, name).to.include({name: 'dns', result: 'booted'})
       }
+
       await lab.cluster.simulator.advance(5)
       await lab.given('lxc create other debian-12 --vmid 200 --storage local-lvm')
       expect((await test('other')).first.result).to.equal('skipped')
@@ -169,8 +171,10 @@ describe('backup test', function () {
         if (method === 'POST' && requested.endsWith('/qemu')) {
           lab.cluster.simulator.world.store.of('guests').put(900_000, stranger as never)
         }
+
         return undefined
       }
+
       expect((await test('db')).first.result).to.equal('booted')
       const added = lab.state().guests.filter(({vmid}) => vmid >= 900_000)
       expect(added.map(({vmid}) => vmid)).to.deep.equal([900_000])
@@ -181,6 +185,7 @@ describe('backup test', function () {
       const run = (name: string) => runProcess(['backup', 'test', name, '--yes'], lab.cluster.env)
       const runs = await Promise.all(['dns', 'dns', 'db'].map((name) => run(name)))
       for (const {exitCode, stderr, stdout} of runs) expect(exitCode, stdout + stderr).to.equal(0)
+
       expect(lab.state()).to.deep.equal(before)
     })
 

@@ -25,12 +25,14 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode, stderr, stdout} = await cluster.run(['proxmox', ...argv, '--json'], {env})
       return {exitCode, result: json(), stderr, stdout}
     }
+
     const backup = (...argv: string[]) => run('backup', ...argv)
     const made = async (...argv: string[]) => {
       const {exitCode, result} = await backup('run', ...argv)
       expect(exitCode).to.equal(0)
       return result
     }
+
     const config = (vmid: number) => stores().of('guests').get(vmid)!.config
     const option = (vmid: number, options: object) =>
       stores()
@@ -158,6 +160,7 @@ for (const pveVersion of RELEASES) {
         .of('storages')
         .put('nas', {...nas, config})
       for (const _ of [1, 2]) await made('scratch', '--storage', 'nas')
+
       expect((await backup('list', 'scratch')).result).to.have.length(2)
       await made('scratch', '--storage', 'nas', '--prune')
       expect((await backup('list', 'scratch')).result).to.have.length(1)
@@ -165,6 +168,7 @@ for (const pveVersion of RELEASES) {
 
     it("prunes each guest's backups by the rules, and keeps protected ones", async () => {
       for (let round = 0; round < 3; round++) await made('git', 'proxy', '--storage', 'nas')
+
       await backup('protect', 'git@oldest')
       cluster.requests.length = 0
       const plan = await backup('prune', 'git', '--storage', 'nas', '--keep-last', '1', '--dry-run')
@@ -189,6 +193,7 @@ for (const pveVersion of RELEASES) {
 
     it('deletes nothing if the server would prune differently from the rules', async () => {
       for (let round = 0; round < 3; round++) await made('git', '--storage', 'nas')
+
       const volumes = [...stores().of('volumes').values()].filter(({content}) => content === 'backup')
       const marks = volumes.map(({ctime, volid}) => ({volid, ctime, vmid: 101, type: 'qemu', mark: 'remove'}))
       cluster.intercept = ({method, path}) =>
@@ -298,6 +303,7 @@ for (const pveVersion of RELEASES) {
       ]) {
         expect((await cluster.run(['proxmox', 'vm', 'rename', from!, to!])).exitCode).to.equal(0)
       }
+
       const restore = (...flags: string[]) => backup('restore', volume, '--in-place', '--stop', '--dry-run', ...flags)
       expect((await restore()).result.error?.code).to.equal('already-exists')
       expect((await restore('--allow-duplicate')).exitCode).to.equal(0)

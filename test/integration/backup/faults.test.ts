@@ -232,6 +232,7 @@ const TROUBLES: readonly Trouble[] = [
           for (const volume of scene.backups()) {
             scene.world.store.of('volumes').delete(`${volume.node ?? ''}/${volume.volid}`)
           }
+
           return undefined
         },
         9,
@@ -349,6 +350,7 @@ describe('backups with injected faults', () => {
       await start(101)
       await cluster.simulator.advance(3600)
       for (let count = 0; count < 205; count++) await start(103)
+
       await cluster.simulator.advance(100_000)
       const scene = new Scene(cluster, 'qemu', 'nas')
       const before = scene.backups().length

@@ -37,9 +37,11 @@ describe('Ctrl-C while a running VM is overwritten', () => {
     const running = cluster.run(argv, {configDir: folder.path})
     cluster.intercept = (request) => {
       if (!at(request)) return undefined
+
       cluster.intercept = undefined
       return {holdRequest: () => first().then(() => stop(running))}
     }
+
     const {exitCode, json, stderr} = await running
     return {exitCode, stderr, ...json()}
   }

@@ -30,6 +30,7 @@ for (const pveVersion of RELEASES) {
       const {json, ...rest} = await cluster.run(['proxmox', 'job', ...argv, '--json'])
       return {...rest, result: json()}
     }
+
     const kept = () => cluster.simulator.world.store.of('backupJobs')
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET').length
 
@@ -183,6 +184,7 @@ for (const pveVersion of RELEASES) {
         expect(exitCode, JSON.stringify(result)).to.equal(0)
         return result.guests?.map(({name}: {name: string}) => name)
       }
+
       expect(await names('--add', 'git,proxy', '--remove', 'db')).to.deep.equal(['dns', 'git', 'proxy'])
       expect(await names('git')).to.deep.equal(['git'])
       expect(await names('--all', '--exclude', 'ci')).to.equal(undefined)
@@ -210,6 +212,7 @@ for (const pveVersion of RELEASES) {
         if (method === 'PUT') setImmediate(() => kept().update('nightly', {schedule: '05:00'}))
         return undefined
       }
+
       const {exitCode, result} = await job('set', 'nightly', '--schedule', '04:00')
       expect(exitCode).to.equal(6)
       expect(result.error.message).to.contain('schedule is 05:00')
@@ -311,6 +314,7 @@ for (const pveVersion of RELEASES) {
         for (const second = cluster.simulator.world.clock.now(); cluster.simulator.world.clock.now() === second;) {
           await new Promise((resolve) => setTimeout(resolve, 20))
         }
+
         await job('run', 'nightly')
         expect(volumes()).to.have.length(2)
         expect(volumes().some(({volid}) => older.has(volid))).to.equal(false)
@@ -370,6 +374,7 @@ for (const pveVersion of RELEASES) {
           'pve2',
         ])
         for (const run of result) expect(run.localTime).to.match(/T02:00:00/)
+
         expect(new Set(result.map(({at}: {at: string}) => at)).size).to.equal(4)
       })
 

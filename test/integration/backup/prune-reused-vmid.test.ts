@@ -48,6 +48,7 @@ describe('pruning the backups of guests that share a VMID', () => {
         guests.update(vmid, {config})
         return volume
       }
+
       const olderForeign = await backUpOnOtherServer()
       await backUp(name)
       const own = await backUp(name)

@@ -20,6 +20,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       // The safety copy goes to a backup server only if no other storage takes it.
       for (const [key, other] of storages.entries()) {
         if (other.storage === storage) continue
+
         const content = String(other.config['content'])
           .split(',')
           .filter((type) => type !== 'backup')
@@ -38,16 +39,19 @@ for (const storage of ['nas', 'pbs'] as const) {
       const guests = cluster.simulator.world.store.of('guests')
       guests.update(101, {config: {...config(101), memory: '512'}})
     }
+
     // The commands share the record of the tests.
     const run = async (line: string): Promise<string> => {
       const output = await cluster.run(line.split(' '), {configDir: home.path})
       expect(output.exitCode, output.stderr + output.stdout).to.equal(0)
       return output.stdout
     }
+
     const testedRestore = async (backup: string, output: string) => {
       if (storage === 'pbs') await run(`proxmox backup test ${backup} --full --yes`)
       return run(`proxmox backup restore ${backup} --in-place --stop --yes -o ${output}`)
     }
+
     const restore = async (backup: string) => JSON.parse(await testedRestore(backup, 'json'))
 
     it('the safety copy is never chosen by default', async () => {
@@ -98,6 +102,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       const stdout = await testedRestore('git@latest', 'table')
       const [, command = ''] = /to restore it: homelab (.*)$/m.exec(stdout) ?? []
       for (const line of command.split('; homelab ')) await run(`${line} --yes`)
+
       expect(config(101)['memory']).to.equal('512')
       const volume = command.split(' ')[3]!
       await done('backup', 'delete', volume, '--yes')

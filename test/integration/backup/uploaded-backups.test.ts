@@ -18,11 +18,13 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
     await cluster.simulator.advance(3600)
     return (await done('backup', 'run', name, '--storage', 'nas', ...flags)).volume
   }
+
   const uploadOf = async (name: string): Promise<string> => {
     const volume = await backUp(name, '--protected')
     await done('backup', 'notes', volume, withUploadMark(name))
     return volume
   }
+
   const listed = async (...names: string[]) =>
     (await done('backup', 'list', ...names)).map(({volume}: {volume: string}) => volume)
 
@@ -32,6 +34,7 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
     expect(await listed()).to.deep.equal([upload, own])
     expect(await listed('db')).to.deep.equal([own])
     for (const name of ['db', '100', 'db@latest']) expect(await done('backup', 'show', name)).to.include({volume: own})
+
     expect((await done('vm', 'show', 'db')).lastBackup).to.include({volume: own})
     expect(JSON.stringify(await run('backup', 'audit', 'db')))
       .to.contain(own)
@@ -75,6 +78,7 @@ describe('an uploaded backup with the VMID, name and identity of an existing gue
       expect(await cluster.run(['proxmox', 'backup', 'test', volume, '--yes'], {env})).to.include({exitCode: 0})
       return (await cluster.run(['proxmox', 'backup', 'audit', 'db', '--json'], {env})).stdout
     }
+
     try {
       expect(await auditAfterTest(upload)).not.to.contain('booted')
       expect(await auditAfterTest(own)).to.contain('booted')

@@ -34,6 +34,7 @@ describe('--all-contexts', () => {
     const waiting = new Set<AbortSignal | undefined>()
     async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
       if (ms !== 5000) return systemClock.sleep(ms, signal)
+
       waiting.add(signal)
       const isLast = () => waiting.size === 1 && parents.requests.length > 0
       while (!signal?.aborted && !isLast()) await systemClock.sleep(5, signal)
@@ -59,6 +60,7 @@ describe('--all-contexts', () => {
 
   after(async () => {
     for (const cluster of [home, attic, parents]) await cluster.stop()
+
     fs.rmSync(configDir, {recursive: true, force: true})
   })
 
@@ -83,6 +85,7 @@ describe('--all-contexts', () => {
           .to.include({ok: exitCode === 9})
           .and.have.property('findings')
       }
+
       expect(third).to.nested.include({target: 'parents', ok: false, 'error.code': 'unreachable'})
       expect(report.exitCode).to.equal(exitCode)
     })

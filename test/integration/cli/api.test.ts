@@ -22,10 +22,12 @@ describe('the api command', () => {
       const {exitCode, json} = await cluster.run(['proxmox', 'api', 'get', path, '--json'])
       return {exitCode, result: json()}
     }
+
     const {result} = await get('/version')
     for (const path of ['version', '/api2/json/version', 'api2/json/version']) {
       expect(await get(path), path).to.deep.equal({exitCode: 0, result})
     }
+
     cluster.requests.length = 0
     for (const [path, remedy] of [
       ['/cluster/resources?type=vm', '-d key=value'],

@@ -228,6 +228,7 @@ describe('the behavior of every command', () => {
       })
       return outcome.stderr
     }
+
     expect(await stderr({})).not.to.include('\u001B')
     expect(await stderr({}, 80)).to.include('\u001B[31merror:')
     expect(await stderr({NO_COLOR: '1'}, 80)).not.to.include('\u001B')

@@ -67,6 +67,7 @@ describe('the conventions of all commands', () => {
       for (const [old, exceptions] of Object.entries(OLD_FLAGS)) {
         if (!exceptions.test(id)) expect(flags, id).not.to.have.property(old)
       }
+
       if (/^proxmox:\w+:list$/.test(id) && 'selector' in flags) expect(flags, id).to.have.property('node')
     }
   })
@@ -89,6 +90,7 @@ describe('the conventions of all commands', () => {
     for (const line of [...SAMPLES, ...reading]) {
       const result = await json(line)
       if (SAMPLES.includes(line)) expect(result.error, line).to.equal(undefined)
+
       expect(JSON.stringify(result), line).not.to.match(/T\d\d:\d\d:\d\d[.+-][\d:]+Z?"/)
       for (const row of objectsIn(result)) {
         if (!WITH_MOMENTS.test(line)) expect(row, line).not.to.have.property('time')
@@ -119,6 +121,7 @@ describe('the conventions of all commands', () => {
     for (const flag of ['--unset', '--delete']) {
       expect((await run(`vm config set db ${flag} cores --dry-run`)).stdout).to.contain('cores')
     }
+
     await run('storage set nas --nodes pve1,pve2,pve3')
     for (const [line, current, old] of [
       ['vm clone git copy --storage nas FLAG pve1', '--node', '--target'],

@@ -60,6 +60,7 @@ async function columnLines(): Promise<string> {
     }
     const {columns} = new List([], config)
     if (columns === undefined) continue
+
     lines.push(command.id.replaceAll(':', ' '))
     for (const {format, key, terminal: _terminal, ...facts} of columns) {
       lines.push(
@@ -75,12 +76,14 @@ describe('every command', () => {
   it('the command list matches the recording (update it with RECORD=1)', async () => {
     const lines = await columnLines()
     if (process.env['RECORD']) fs.writeFileSync(COLUMNS, lines)
+
     expect(lines).to.equal(fs.readFileSync(COLUMNS, 'utf8'))
   })
 
   it('the flags and arguments match the recording (update them with RECORD=1)', async () => {
     const lines = await commandLines()
     if (process.env['RECORD']) fs.writeFileSync(FLAGS, lines)
+
     expect(lines).to.equal(fs.readFileSync(FLAGS, 'utf8'))
   })
 

@@ -146,6 +146,7 @@ describe('waiting', () => {
   it('124: each running task is listed with the command that waits for it', async () => {
     const backups = ['proxmox', 'backup', 'run', 'db', 'git', '--storage', 'nas']
     for (const vmid of [100, 101]) await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump', vmid})
+
     const {exitCode, stdout} = await cluster.run([...backups, '--timeout', '1s'])
     expect(exitCode).to.equal(124)
     expect(

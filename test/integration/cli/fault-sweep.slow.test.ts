@@ -97,6 +97,7 @@ describe('a fault at each step of a command', () => {
     it(`"${line}" reports its work after a fault at any request, and a retry finishes it`, async function () {
       this.timeout(900_000)
       for (const preparation of setup) expect((await run(preparation)).exitCode, preparation).to.equal(0)
+
       const reset = keepState(cluster)
       const backups = volumes().filter((volume) => volume.includes(':backup/'))
       const steps = new Set<string>()

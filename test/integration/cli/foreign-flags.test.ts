@@ -100,6 +100,7 @@ describe('flags of gh and kubectl', () => {
         "to select fields, use --jq '{vmid,node}'",
       )
     }
+
     expect(await jsonOf('vm rename scratch playpen --jq {vmid,node}')).to.deep.equal({vmid: 103, node: 'pve2'})
   })
 

@@ -99,6 +99,7 @@ describe('help topics', () => {
     for (const command of [...everyday, 'backup audit', 'backup test']) {
       expect(firstScreen).to.include(`homelab ${command}`)
     }
+
     expect(lines.filter((line) => line.length > 80)).to.deep.equal([])
     expect(lines).to.have.length.at.most(50)
   })

@@ -11,6 +11,7 @@ describe('output that cannot be written', () => {
   for (const argv of [['--version'], ['help', 'exit-codes', '--json'], ['context', 'list', '--json']]) {
     it(`ends ${argv.join(' ')} with exit 1 and one line when the disk is full`, function () {
       if (!fs.existsSync('/dev/full')) throw new Error('this machine has no /dev/full')
+
       const full = fs.openSync('/dev/full', 'w')
       const {status, stderr} = spawnSync(RUNTIME, [PROGRAM, ...argv], {
         encoding: 'utf8',

@@ -18,6 +18,7 @@ describe('a pipeline', () => {
     const {json, exitCode} = await cluster.run(['proxmox', ...argv, '--json'])
     return {exitCode, result: json()}
   }
+
   const writes = () => cluster.requests.filter(({method}) => method !== 'GET').map(({path}) => path)
   const guests = () => cluster.simulator.world.store.of('guests')
 
@@ -78,12 +79,14 @@ describe('a pipeline', () => {
       const record = guests().get(String(vmid))!
       guests().update(String(vmid), {config: {...record.config, ...config}})
     }
+
     expect((await run('vm', 'show', 'old-vm')).result.config.description).to.equal('Of the nightly build')
     expect((await run('vm', 'show', 'old-empty')).result.config).not.to.have.property('description')
     await run('vm', 'config', 'set', 'old-vm', 'description=Other notes')
     for (const vmid of vmids.slice(0, 3)) {
       change(vmid, {description: notes(vmid).replace(/created \d{4}/, 'created 2001')})
     }
+
     // A copy that somebody else made has the notes of its source.
     change(100, {tags: 'ci', description: notes(vmids[0]!)})
 
@@ -102,11 +105,13 @@ describe('a pipeline', () => {
     const interrupt = (running: RunningCommand, signal: 'SIGINT' | 'SIGTERM', fits: (path: string) => boolean) => {
       cluster.intercept = ({path}) => {
         if (!fits(path)) return undefined
+
         cluster.intercept = undefined
         running.signal(signal)
         return undefined
       }
     }
+
     const names = () => [...guests().values()].map(({config}) => config['name'] ?? config['hostname'])
 
     it('--rm-on-failure removes the guest after a timeout', async () => {
@@ -143,6 +148,7 @@ describe('a pipeline', () => {
       const running = cluster.run(['proxmox', 'vm', 'create', 'web', 'ubuntu-22.04', ...NEVER])
       interrupt(running, 'SIGINT', (path) => {
         if (!path.endsWith('/status/current') || !names().includes('web')) return false
+
         queueMicrotask(() => interrupt(running, 'SIGINT', (next) => next.endsWith('/status/stop')))
         return true
       })

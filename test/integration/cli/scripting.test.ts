@@ -119,6 +119,7 @@ describe('a script', () => {
       if (!request.path.endsWith('/tasks')) return undefined
       return answer([{upid, node, type: 'vzdump', id: '', user: 'root@pam', starttime: 1, pid: 1, pstart: 1}])
     }
+
     const {exitCode, stderr} = await run('vm delete 103 --force --yes --poll-interval 100ms')
     expect(exitCode, stderr).to.equal(0)
     expect(guests().has('103')).to.equal(false)
@@ -156,6 +157,7 @@ describe('the commands that create or delete', () => {
       const {id} = command
       if (!/^(proxmox|context):/.test(id) || exempt.some((pattern) => pattern.test(id))) continue
       if (!/:(create|add|clone|delete|remove)(:|$)/.test(id) || command.hidden) continue
+
       const {flags} = await command.load()
       expect(flags, id).to.have.property(/:(delete|remove)$/.test(id) ? 'if-exists' : 'if-not-exists')
     }

@@ -103,6 +103,7 @@ describe('several targets', () => {
       ]) {
         if (id.includes(`:${line.split(' ')[0]}:`)) await run('proxmox', ...line.split(' '))
       }
+
       const words = WORDS[id] ?? WORDS[id.split(':').slice(2).join(':')] ?? []
       const chosen = 'selector' in flags && !id.endsWith(':rename') ? ['-l', 'name=git', '-l', 'name=dns'] : []
       for (const more of [['--dry-run'], 'yes' in flags ? ['--yes'] : []]) {

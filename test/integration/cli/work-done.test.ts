@@ -20,6 +20,7 @@ describe('a failed read after a write', () => {
       if (method !== 'GET') written.add(path)
       return method === 'GET' && written.has(path) ? BUSY : undefined
     }
+
     const {exitCode, json} = await run('snapshot create db git clean')
     expect(exitCode).to.equal(3)
     const [db, git] = json().results

@@ -41,6 +41,7 @@ describe('doctor', () => {
     const {findings, summary} = json<{findings: CheckedDiagnosis[]; summary: Record<string, unknown>}>()
     return {exitCode, findings, summary}
   }
+
   const seen = (findings: readonly CheckedDiagnosis[]) =>
     findings.map(({check, severity, subject}) => `${severity} ${check}: ${subject}`)
 
@@ -173,6 +174,7 @@ describe('doctor', () => {
     for (const [path = '', ...data] of seeds) {
       await run(['proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair])])
     }
+
     await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
     await run(['proxmox', 'storage', 'set', 'nas', '--nodes', 'pve1,pve2,pve3'])
     await run(['proxmox', 'user', 'set', 'root@pam', '--email', 'admin@homelab.test'], ROOT)

@@ -81,6 +81,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         fs.writeFileSync(path.join(folder.path, 'ha.yaml'), documents.map((text) => `{${text}}`).join('\n---\n'))
         return run('proxmox apply -f ha.yaml --dry-run')
       }
+
       const resource = 'kind: ha-resource, name: "vm:777"'
       const rule = 'name: stay, nodes: [pve1], strict: true'
       const pinned =

@@ -30,6 +30,7 @@ for (const pveVersion of RELEASES) {
     const start = async (fixture: Fixture) => {
       cluster = await startCluster({pveVersion, fixture})
     }
+
     const status = async () => (await cluster.run(['proxmox', 'cluster', 'status', '--json'])).json()
     const off = (node: string) => cluster.run(['proxmox', 'node', 'shutdown', node, '--no-wait', '--yes', '--json'])
 

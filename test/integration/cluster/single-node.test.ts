@@ -121,6 +121,7 @@ for (const pveVersion of RELEASES) {
           Array.isArray(named.result) ? named.result.length : 'solo',
         )
         if (verb !== 'services') expect(unnamed.shown).to.not.match(OF_CLUSTERS)
+
         const unknown = await run('node', verb, 'pve9', '--json')
         expect([unknown.exitCode, unknown.json().error.code]).to.deep.equal([5, 'not-found'])
       })
@@ -199,6 +200,7 @@ for (const pveVersion of RELEASES) {
       const awake = await run('node', 'wake', '--json')
       expect([awake.exitCode, awake.json().state]).to.deep.equal([0, 'online'])
       for (const noun of ['vm', 'lxc']) await run(noun, 'shutdown', '--all', '--yes')
+
       server.requests.length = 0
       const quick = ['--yes', '--poll-interval', '20ms', '--timeout', '20s', '--json']
       const rebooted = await run('node', 'reboot', ...quick)

@@ -17,6 +17,7 @@ describe('a connection that is lost during a wait', () => {
     cluster.intercept = ({method, path}) =>
       method === 'GET' && path.includes(part) && ++requested <= count ? {drop: 'before'} : undefined
   }
+
   const reported = (stderr: string) => stderr.split('\n').filter((line) => line.startsWith('connection '))
 
   it('a lost connection is reported once, and so is its return', async () => {

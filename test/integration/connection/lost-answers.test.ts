@@ -32,9 +32,11 @@ describe('a multi-step operation', () => {
       cluster.intercept = ({method, path}) => {
         const step = `${method} ${path.split('?')[0]}`
         if (method === 'GET' || seen.has(step)) return undefined
+
         seen.add(step)
         return interruption
       }
+
       for (const argv of [
         ['vm', 'create', web, 'ubuntu-22.04', '--cores', '3', '--disk', '50GiB', '--start'],
         ['vm', 'disk', 'add', web, 'nas:5GiB'],

@@ -29,6 +29,7 @@ describe('an invented Proxmox VE 11.0', () => {
     expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(0)
     return outcome
   }
+
   const json = async (line: string) => (await run(`${line} --json`)).json()
 
   it('creates, snapshots, backs up, stops and restores guests', async () => {

@@ -18,6 +18,7 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode, stderr} = await cluster.run(['proxmox', ...argv, '--json'])
       return {exitCode, result: json(), stderr}
     }
+
     const sent = () => cluster.requests.filter(({method}) => method !== 'GET')
     const refused = async (code: string, ...argv: string[]) => {
       const {exitCode, result} = await run(...argv)
@@ -112,6 +113,7 @@ for (const pveVersion of RELEASES) {
         if (++arrived === 3) begin()
         return {holdRequest: () => together}
       }
+
       const clones = await Promise.all(['one', 'two', 'three'].map((name) => servicesClone(name)))
       expect(clones.map((clone) => clone.isOk() || clone._unsafeUnwrapErr())).to.deep.equal([true, true, true])
       const names = (await run('lxc', 'list', '-l', 'name~^(one|two|three)$')).result

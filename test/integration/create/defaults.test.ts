@@ -35,6 +35,7 @@ describe('usable new guests', () => {
     expect(outcome.exitCode, outcome.stderr + outcome.stdout).to.equal(0)
     return outcome
   }
+
   const guests = () => cluster.simulator.world.store.of('guests')
   const configOf = (vmid: number) => guests().get(String(vmid))!.config
 

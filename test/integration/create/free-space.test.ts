@@ -29,6 +29,7 @@ describe('free space for new guests', () => {
     const {warnings = []} = plan.results?.at(-1) ?? plan
     return warnings.join('\n')
   }
+
   const appliance = 'debian-12-standard'
 
   for (const [what, argv] of [

@@ -32,6 +32,7 @@ for (const [noun, source] of [
       const {json, exitCode} = await cluster.run(['proxmox', noun, 'create', '-f', file, ...flags, '--json'])
       return {exitCode, result: json()}
     }
+
     const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
 
     it('validates all guests before it creates the first', async () => {

@@ -27,11 +27,13 @@ describe('--if-not-exists', () => {
     web.configuration.write(name, text)
     return path.join(web.configuration.path, name)
   }
+
   const ensure = async (line: string) => {
     const {exitCode, json, stderr, stdout} = await run(`${line} --if-not-exists --poll-interval 10ms`)
     expect(exitCode, line + stdout + stderr).to.equal(0)
     return json()
   }
+
   const twice = async (line: string) => {
     expect((await ensure(line)).changed, line).not.to.equal(false)
     const before = writes().length
@@ -52,10 +54,12 @@ describe('--if-not-exists', () => {
       const first = run(line)
       cluster.intercept = (request) => {
         if (!request.path.includes(type)) return undefined
+
         cluster.intercept = undefined
         first.signal('SIGTERM')
         return undefined
       }
+
       await first
       const before = writes().length
       expect((await run(`${line} --timeout 1s`)).json().error.message).to.contain('a running restore')
@@ -82,6 +86,7 @@ describe('--if-not-exists', () => {
       for (const number of [1, 2, 3]) {
         expect((await run(`${topic} show k3s-${number}`)).json().config[key]).to.contain(`ip=192.0.2.1${number}/24`)
       }
+
       const overlapping = await run(`${topic} create other ${source} --storage nas --ip 192.0.2.10/24 --count 2`)
       expect(overlapping.json().error.message).to.match(/k3s-1 .* already has the address 192.0.2.11/)
     })
@@ -162,6 +167,7 @@ describe('--if-not-exists', () => {
     for (const other of ['db --schedule 02:00', 'db dns --schedule 03:00']) {
       expect((await create(`${other} --dry-run`)).json().warnings, other).to.deep.equal([])
     }
+
     expect((await create('dns db --schedule 02:00')).stderr).to.include('warning: backup job nightly already has')
   })
 

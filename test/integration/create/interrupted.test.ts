@@ -19,6 +19,7 @@ describe('Ctrl-C during the task that creates a guest', () => {
       if (/\/tasks\/.*\/status$/.test(path)) running.signal('SIGINT')
       return undefined
     }
+
     const {exitCode, json, stdout} = await running
     cluster.intercept = undefined
     expect(exitCode, stdout).to.equal(130)
@@ -44,6 +45,7 @@ describe('Ctrl-C during the task that creates a guest', () => {
       await run('proxmox backup run git --storage nas')
       const hint = await hintAfterInterrupt(`proxmox ${line}`)
       for (const command of hint.split(/(?::| &&) homelab /).slice(1)) await run(command)
+
       expect((await run('proxmox vm show web')).json().status, hint).to.equal('running')
     })
   }

@@ -237,6 +237,7 @@ for (const pveVersion of RELEASES) {
 
       const commands: string[] = reused.split('new containers: ')[1].split(' && ')
       for (const command of commands) await cluster.run(command.split(' ').slice(1))
+
       expect(cluster.requests.filter(({path}) => path.endsWith('/oci-registry-pull'))).to.have.length(2)
     })
   })

@@ -29,6 +29,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       const done = await cluster.run(['proxmox', 'placement', 'explain', ...argv, '--json'])
       return {...done, result: done.json()}
     }
+
     const api = (verb: string, where: string, ...data: string[]) =>
       cluster.run(['proxmox', 'api', verb, where, ...data.flatMap((field) => ['-d', field]), '--json'])
 
@@ -46,6 +47,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       for (const {parts, score} of ranked as Ranked[]) {
         expect(parts.reduce((sum, {points}) => sum + points, 0)).to.be.closeTo(score, 0.01)
       }
+
       const scores = (ranked as Ranked[]).map(({score}) => score)
       expect(scores).to.deep.equal([...scores].sort((a, b) => b - a))
       expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
@@ -122,6 +124,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         const done = await cluster.run(words, {cwd: folder})
         return {exitCode: done.exitCode, result: done.json()}
       }
+
       withClass('count: 3, spread: true')
       const {result} = await create()
       expect(result.results.map(({node}: Ranked) => node).sort()).to.deep.equal(['pve1', 'pve2', 'pve3'])
@@ -142,6 +145,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         const done = await cluster.run(words, {cwd: folder})
         return {exitCode: done.exitCode, result: done.json()}
       }
+
       const {result} = await create('cp', '--count', '2', '--dry-run')
       expect(result.results.map(({vmid}: {vmid: number}) => vmid)).to.deep.equal([8000, 8001])
       const many = await create('cp', '--count', '3')

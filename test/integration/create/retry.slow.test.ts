@@ -78,6 +78,7 @@ describe('retrying a creation with --if-not-exists', () => {
             if (seen > index) return {answer: BROKEN}
             return isWrite(request) && seen++ === index ? fault : undefined
           }
+
           expect((await run(line)).exitCode, title).not.to.equal(0)
           cluster.intercept = undefined
           const retried = await run(line)
@@ -109,9 +110,11 @@ describe('retrying a creation with --if-not-exists', () => {
       lab.reset()
       lab.cluster.intercept = (request) => {
         if (!isConfigure(request)) return undefined
+
         lab.cluster.intercept = undefined
         return {drop: 'after'}
       }
+
       expect((await run(line)).exitCode).to.equal(0)
       expect(endState()).to.deep.equal(expected)
     })
@@ -160,6 +163,7 @@ describe('retrying a creation with --if-not-exists', () => {
     for (const source of ['debian-12', '--empty']) {
       expect((await run(`vm create web ${source} --if-not-exists`)).exitCode, source).to.equal(6)
     }
+
     await run('vm clone web copy')
     expect((await run('vm clone web copy --if-not-exists')).json()).to.include({changed: false})
   })

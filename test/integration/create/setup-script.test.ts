@@ -24,6 +24,7 @@ describe('lxc create --user-data', () => {
     const token = await cluster.run(['proxmox', 'api', 'post', '/access/users/automation@pve/token/ci'])
     const role = await cluster.run(['auth', 'role', 'lxc create --user-data', '--token', id, '--json'])
     for (const line of role.json<{commands: string[]}>().commands) await cluster.run(splitCommand(line)!.slice(1))
+
     const env = {HOMELAB_TOKEN_ID: id, HOMELAB_TOKEN_SECRET: token.json<{value: string}>().value}
     await lxc(0, `${CREATE} --count 2`, 'hostname >> /runs', env)
     for (const name of ['app-1', 'app-2']) expect(await lxc(0, `exec ${name} -- cat /runs`)).to.equal(`${name}\n`)

@@ -84,6 +84,7 @@ describe('creating guests from a template on local storage', () => {
         if (seen > index) return {answer: BROKEN}
         return method !== 'GET' && seen++ === index ? {replace: BROKEN} : undefined
       }
+
       expect((await run(line)).exitCode, path).not.to.equal(0)
       cluster.intercept = undefined
       await succeed(`${line} --if-not-exists`)
@@ -129,6 +130,7 @@ describe('creating guests from a template on local storage', () => {
     for (const rest of ['k3s base --count 2 --linked', 'k3s-3 base', 'k3s-3 base --node pve2 --if-not-exists']) {
       await succeed(`vm create ${rest}`)
     }
+
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
   })
 
@@ -143,6 +145,7 @@ describe('creating guests from a template on local storage', () => {
   it('includes VM.Migrate in the role only if a clone may be migrated', async () => {
     const role = async (flags: string) => (await cluster.run(['auth', 'role', `vm create ${flags}`, '--json'])).stdout
     for (const flags of ['--count 3', '--node pve2']) expect(await role(flags)).to.contain('VM.Migrate')
+
     for (const flags of ['--count 3 --linked', '--node auto']) expect(await role(flags)).not.to.contain('VM.Migrate')
   })
 
@@ -169,6 +172,7 @@ describe('creating guests from a template on local storage', () => {
       const {stderr, stdout} = await cluster.run(['proxmox', 'vm', 'create', `on-${node}`, 'base', '--node', node])
       return stdout + stderr
     }
+
     expect(await output('pve2')).to.contain('template build --nodes all')
     expect(await output('pve1')).not.to.contain('template build')
   })

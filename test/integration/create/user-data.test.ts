@@ -126,10 +126,12 @@ describe('vm create --user-data', () => {
     server.cluster.intercept = ({path}) => {
       const vm = server.guests().find(({vmid}) => path.endsWith(`/${vmid}/agent/exec`))
       if (vm?.run === undefined) return undefined
+
       server.cluster.simulator.world.consoles.terminalOf(vm.vmid, vm.run.startedAt, () => new Tty(undefined, false))
       server.skippedMs += 31_000
       return undefined
     }
+
     const {stdout} = await server.run('template build rocky-9 --user-data -', SETUP)
     expect(stdout).to.contain('neither the guest agent nor the serial console')
     expect(server.guests()).to.have.length(1)
@@ -189,12 +191,15 @@ describe('vm create --user-data', () => {
       const runSecond = async () => {
         secondExitCode = (await server.run(line, SETUP)).exitCode
       }
+
       server.cluster.intercept = ({method, path}) => {
         isStarted ||= path.endsWith('/status/start')
         if (!isStarted || method !== 'POST' || !path.endsWith(suffix)) return undefined
+
         server.cluster.intercept = undefined
         return {holdRequest: runSecond}
       }
+
       const first = await server.run(line, SETUP)
       expect([first.exitCode, secondExitCode], first.stderr).to.deep.equal([0, 0])
       expect(await token('web')).to.equal(SECRET)

@@ -19,6 +19,7 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
     const {json, exitCode} = await cluster.run(['proxmox', ...argv, '--json'])
     return {exitCode, result: json()}
   }
+
   const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
 
   for (const [kind, source] of [

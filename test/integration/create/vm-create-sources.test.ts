@@ -23,6 +23,7 @@ function once(fits: (request: Parameters<Interceptor>[0]) => boolean, what: Retu
   let done = false
   return (request) => {
     if (done || !fits(request)) return undefined
+
     done = true
     return what
   }
@@ -44,6 +45,7 @@ for (const pveVersion of RELEASES) {
       served = 0
       web = http.createServer((request, response) => {
         if (request.method === 'GET') served++
+
         response.setHeader('content-length', IMAGE.length)
         response.end(request.method === 'GET' ? IMAGE : undefined)
       })

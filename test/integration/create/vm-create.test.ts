@@ -139,6 +139,7 @@ describe('vm create on a cluster', () => {
 
       return undefined
     }
+
     const {json, exitCode} = await create('web', 'ubuntu-22.04')
     expect(exitCode).to.equal(0)
     expect(rivals).to.equal(3)
@@ -193,9 +194,11 @@ describe('vm create on a cluster', () => {
     let cut = false
     cluster.intercept = ({method, path}) => {
       if (cut || method !== 'POST' || !path.endsWith('/clone')) return undefined
+
       cut = true
       return {drop: 'after'}
     }
+
     const {json, exitCode} = await create('web', 'ubuntu-22.04')
     expect(exitCode).to.equal(0)
     const listed = (await cluster.run(['proxmox', 'vm', 'list', '-l', 'name=web', '--json'])).json()
@@ -206,9 +209,11 @@ describe('vm create on a cluster', () => {
     let cut = false
     cluster.intercept = ({method, path}) => {
       if (cut || method !== 'POST' || !path.endsWith('/clone')) return undefined
+
       cut = true
       return {drop: 'before'}
     }
+
     const {exitCode} = await create('web', 'ubuntu-22.04')
     expect(exitCode).to.equal(0)
     const listed = (await cluster.run(['proxmox', 'vm', 'list', '-l', 'name=web', '--json'])).json()

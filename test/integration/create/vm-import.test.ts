@@ -58,6 +58,7 @@ describe('vm import', () => {
   function beforeFirst(matches: (request: SentRequest) => boolean, act: () => void): void {
     cluster.intercept = (request) => {
       if (!matches(request)) return undefined
+
       cluster.intercept = undefined
       act()
       return undefined
@@ -71,6 +72,7 @@ describe('vm import', () => {
       return {
         async holdAnswer() {
           if (imported()?.config['scsi1'] === undefined) return
+
           cluster.intercept = undefined
           act()
         },
@@ -199,6 +201,7 @@ describe('vm import', () => {
     for (const flags of ['--dry-run --json', '--print-native', '--debug --json']) {
       outputs.push(await run(`${ADD} ${flags}`, PASSWORD))
     }
+
     const files = fs.readdirSync(folder, {recursive: true, withFileTypes: true}).filter((entry) => entry.isFile())
     const stored = files.map((entry) => fs.readFileSync(path.join(entry.parentPath, entry.name), 'utf8'))
     expect(outputs.map(({exitCode}) => exitCode)).to.deep.equal([0, 0, 0, 0, 0])

@@ -23,6 +23,7 @@ describe('disks on file storages', () => {
       const {vmid} = await done(...argv, '--storage', 'nas')
       const disks = Object.entries(config(vmid)).filter(([key]) => /^(?:efidisk|scsi)\d+$/.test(key))
       for (const [key, value] of disks) expect(value, key).to.match(/^nas:.*\.qcow2,/)
+
       expect(await done('snapshot', 'create', String(vmid), 'before')).to.include({name: 'before'})
     })
   }

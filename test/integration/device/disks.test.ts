@@ -181,6 +181,7 @@ describe('disks', () => {
     guests.update(100, {config: {name: 'web'}})
     const storages = cluster.simulator.world.store.of('storages')
     for (const name of ['files', 'tank', 'nas']) storages.delete(name)
+
     const planned = await done('vm', 'disk', 'add', 'web', '4GiB', '--dry-run')
     expect(planned.disk.storage).to.equal('thin')
     expect(planned.warnings.join()).to.contain('--storage')
@@ -223,8 +224,10 @@ describe('disks', () => {
         if (method !== 'GET') {
           guests.update(vmid, {config: {...config(vmid), description: `${argv.join(' ')} ${++changes}`}})
         }
+
         return undefined
       }
+
       const before = volumes(vmid).map(({size, volid}) => [volid, size])
       const {exitCode, result} = await run(...argv)
       expect(exitCode, argv.join(' ')).to.equal(6)
@@ -246,6 +249,7 @@ describe('disks', () => {
 
       return undefined
     }
+
     const added = await done('lxc', 'disk', 'add', 'dns', 'files:1GiB', '--mount', '/data')
     expect(added).to.include({node: 'pve2', key: 'mp0', changed: true})
     cluster.intercept = ({method}) => {
@@ -256,6 +260,7 @@ describe('disks', () => {
 
       return undefined
     }
+
     expect(await done('vm', 'disk', 'add', 'web', 'files:1GiB')).to.include({node: 'pve2', key: 'scsi1'})
     expect(Object.keys(config(100)).filter((key) => /^scsi\d+$/.test(key))).to.deep.equal(['scsi0', 'scsi1'])
   })

@@ -118,6 +118,7 @@ describe('NICs', () => {
         if (method !== 'GET') guests.update(vmid, {config: {...config(vmid), description: argv.join(' ')}})
         return undefined
       }
+
       const {exitCode, result} = await run(...argv)
       expect(exitCode, argv.join(' ')).to.equal(6)
       expect(result.error.code).to.equal('digest-changed')

@@ -31,6 +31,7 @@ describe('the demos', () => {
     const screen = await screenOf('demo')
     const commands = ['cluster status', 'vm create', 'lxc create', 'snapshot create', 'backup run', 'task wait', '--jq']
     for (const command of commands) expect(screen).to.include(command)
+
     expect(screen).to.include('problem [no-job] proxy')
     expect(screen).to.include('# Next steps')
     expect(screen.split('\n')).to.have.length.at.most(50)
@@ -40,6 +41,7 @@ describe('the demos', () => {
     const screen = await screenOf('demo:autopilot')
     const story = ['usb: ok', 'Subject: [homelab] pihole: backup failed', 'needs attention', 'recovered: 2 of 2']
     for (const part of [...story, '# Next steps']) expect(screen).to.include(part)
+
     expect(screen.split('\n')).to.have.length.at.most(100)
     const unwrapped = screen.replaceAll('\n', '')
     expect(unwrapped).not.to.include(folder)

@@ -187,6 +187,7 @@ describe('the example script that moves a guest between servers with the same VM
       big: 'no storage tank',
     }
     for (const [guest, reason] of Object.entries(reasons)) expect((await move(guest, 8)).stderr).to.contain(reason)
+
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 })

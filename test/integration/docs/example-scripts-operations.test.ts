@@ -54,6 +54,7 @@ describe('example scripts for containers and daily operations', () => {
       if (request.path.endsWith('/104/status/reboot')) configAtReboot = guest(104).config
       return undefined
     }
+
     for (const exitCode of [0, 42]) {
       scripts.home.write('check', `cat /commands; exit ${exitCode}`, 0o755)
       const {stdout} = await scripts.run('throwaway-docker', {args: ['check'], exitCode})
@@ -144,8 +145,10 @@ describe('example scripts for containers and daily operations', () => {
       if (request.method === 'POST' && /^\/nodes\/\w+\/status$/.test(request.path)) {
         runningAtNodeShutdown.push(runningVmids())
       }
+
       return undefined
     }
+
     await scripts.run('power-failure', {args: ['pve1'], env: {GRACE: '10s'}})
     expect(runningAtNodeShutdown).to.deep.equal([[], [], []])
     expect([...world().store.of('nodes').values()].map(({power}) => power)).to.deep.equal(['off', 'off', 'off'])

@@ -104,6 +104,7 @@ describe('example scripts that create VMs', () => {
     await homelab(`iso upload ${scripts.home.write('downloads/metal-amd64.iso', 'talos')}`)
     await scripts.run('talos-cluster')
     for (const disk of disks()) volumes().update(volumeKey(disk), {notes: 'old'})
+
     await scripts.run('talos-cluster')
     await scripts.run('talos-cluster', {env: {ISO: 'missing.iso'}, exitCode: 5})
 
@@ -155,6 +156,7 @@ describe('example scripts that create VMs', () => {
   it('windows-11 prepares a VM with three CD drives', async () => {
     const args = ['installer.iso', 'answers.iso']
     for (const file of args) scripts.home.write(file, file)
+
     await runTwice('windows-11', {args, env: {DRIVERS: publish('virtio-win.iso', RAW)}})
     const {config, run} = vm('windows-11')
     expect(run).to.equal(undefined)

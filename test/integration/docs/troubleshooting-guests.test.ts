@@ -73,6 +73,7 @@ describe('troubleshooting guide: working with guests', () => {
       },
       async follow(hint) {
         for (const command of commandsIn(hint)) await succeed(command)
+
         await cluster.simulator.advance(60)
       },
     },
@@ -81,11 +82,13 @@ describe('troubleshooting guide: working with guests', () => {
       command: 'pool create media',
       async cause() {
         for (const node of ['pve2', 'pve3']) await cluster.simulator.powerOff(node)
+
         await cluster.simulator.advance(30)
       },
       async follow(hint) {
         const {nodes} = (await run(commandsIn(hint)[0]!)).json()
         for (const {node, status} of nodes) if (status === 'offline') await cluster.simulator.powerOn(node)
+
         await cluster.simulator.advance(60)
       },
     },
@@ -104,6 +107,7 @@ describe('troubleshooting guide: working with guests', () => {
       await scenario.cause?.()
       const {error} = (await run(command)).json()
       for (const fragment of entry.split('…')) expect(error?.message).to.contain(fragment)
+
       const flag = await scenario.follow(error.hint)
       await succeed(`${command} ${flag ?? ''}`)
     })

@@ -123,6 +123,7 @@ describe('troubleshooting guide: connecting and logging in', () => {
       const {exitCode, stderr} = await run(COMMAND)
       expect(exitCode).not.to.equal(0)
       for (const text of heading.split('…')) expect(stderr).to.contain(text)
+
       await entry.repair(stderr)
       await succeed(COMMAND)
     })

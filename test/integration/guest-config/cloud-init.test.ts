@@ -28,6 +28,7 @@ for (const pveVersion of RELEASES) {
       const {json, ...rest} = await cluster.run(['proxmox', 'vm', ...argv, '--json'], options)
       return {...rest, result: json()}
     }
+
     const configOf = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)!.config
     /** db runs; it gets the drive that the demo's VMs lack. */
     const giveDrive = () => run(['config', 'set', 'db', 'ide2=nas:cloudinit'])

@@ -26,10 +26,12 @@ for (const pveVersion of RELEASES) {
       fs.writeFileSync(file, `#!/bin/sh\n${lines}\n`, {mode: 0o755})
       return {EDITOR: `'${file}'`, TMPDIR: folder}
     }
+
     const run = async (argv: readonly string[], env: Record<string, string> = {}) => {
       const {json, ...rest} = await cluster.run(['proxmox', ...argv, '--json'], {env})
       return {...rest, result: json()}
     }
+
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
     const leftOver = () =>
       fs.readdirSync(folder).filter((name) => name.startsWith('homelab-') && !name.startsWith('homelab-test-'))
@@ -122,6 +124,7 @@ for (const pveVersion of RELEASES) {
           if (method === 'PUT') guests.update(103, {config: {...guests.get(103)!.config, onboot: 0}})
           return undefined
         }
+
         const {exitCode, result} = await run(
           ['vm', 'config', 'edit', 'scratch', '--yes'],
           editor(`sed -i 's/^cores: .*/cores: 3/' "$1"`),
@@ -150,6 +153,7 @@ for (const pveVersion of RELEASES) {
         const keys = differ.result.differences.map(({key}: {key: string}) => key)
         expect(keys).to.include('memory')
         for (const key of ['name', 'net0', 'smbios1', 'meta']) expect(keys).not.to.include(key)
+
         const all = await run(['vm', 'config', 'diff', 'db', 'scratch', '--all-keys'])
         expect(all.result.differences.map(({key}: {key: string}) => key)).to.include.members([
           'name',

@@ -26,10 +26,12 @@ for (const pveVersion of RELEASES) {
       const {json, ...rest} = await cluster.run(['proxmox', ...argv, '--json'], options)
       return {...rest, result: json()}
     }
+
     const guestCalled = (name: string) => {
       const guests = [...cluster.simulator.world.store.of('guests').values()]
       return guests.find(({config}) => (config['name'] ?? config['hostname']) === name)!
     }
+
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
     describe('show', () => {
@@ -222,6 +224,7 @@ for (const pveVersion of RELEASES) {
         if (++writers === 2) release()
         return {holdRequest: () => bothHaveRead}
       }
+
       const ends = await Promise.all(
         ['description=mine', 'onboot=no'].map(async (pair) => {
           const {exitCode, stdout} = await runProcess(
@@ -255,8 +258,10 @@ for (const pveVersion of RELEASES) {
           ) {
             guests.update(103, {node: 'pve1'})
           }
+
           return undefined
         }
+
         const {exitCode, result} = await run(['vm', 'config', 'set', 'scratch', 'cores=5'])
         expect(exitCode).to.equal(0)
         expect(result).to.include({changed: true, node: 'pve1'})

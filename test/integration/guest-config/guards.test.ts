@@ -23,6 +23,7 @@ describe('guards that several commands share', () => {
     expect(exitCode === 0, `${line}\n${stdout}${stderr}`).to.equal(succeeds)
     return stdout + stderr
   }
+
   const refused = (line: string) => run(line, false)
 
   for (const [command, source] of [

@@ -117,6 +117,7 @@ describe('root-only options and snippets', () => {
           .to.match(/pct set|install -m/)
           .and.to.match(/Try it: ssh root@\S+ true/)
       }
+
       expect(await run(line, 4, AUDITOR)).to.match(/needs (?:VM.Config|Datastore)/)
       expect([config(202), config(700)]).to.deep.equal([before, undefined])
     })
@@ -136,6 +137,7 @@ describe('root-only options and snippets', () => {
     for (const login of [{}, ROOT_LOGIN]) {
       expect(await run(`${MEDIA} --storage local-lvm`, 4, login)).to.contain('storage is a path')
     }
+
     expect(await run('vm create x --class raw --storage local-lvm', 5, ROOT_LOGIN)).to.contain('"raw" not found')
   })
 
@@ -149,6 +151,7 @@ describe('root-only options and snippets', () => {
       for (const command of [`${kind} create`, 'apply --yes']) {
         expect(await run(`${command} -f guest.yaml`, 4, ROOT_LOGIN)).to.contain('--allow-root-options')
       }
+
       expect(config(700)).to.equal(undefined)
     })
   }
@@ -172,6 +175,7 @@ describe('root-only options and snippets', () => {
     expect(await run('diff -f guest.yaml', 1, ROOT_LOGIN)).to.contain('-snapshot')
     const env = {...ROOT_LOGIN, HOMELAB_STATE_DIR: 'state'}
     for (const line of [`${apply} --allow-root-options`, apply, 'undo --yes']) await run(line, 0, env)
+
     await run('diff -f guest.yaml', 1, ROOT_LOGIN)
   })
 
@@ -184,6 +188,7 @@ describe('root-only options and snippets', () => {
     ]) {
       expect(await run(line, 2)).to.contain('conflicts with another flag')
     }
+
     await run('lxc create x debian-12 --set features=keyctl=1 --dry-run')
     await run('vm create x --empty --vmid 700 --disk local-lvm:5 --set scsi0=local-lvm:1')
     expect(config(700)).to.include.keys('scsi0', 'scsi1')
@@ -200,6 +205,7 @@ describe('root-only options and snippets', () => {
     for (const script of ['./hook.sh', 'local:snippets/../../x']) {
       expect(await run(`lxc set 202 hookscript=${script} --dry-run`, 2)).to.contain('snippet upload')
     }
+
     expect(await run(`${MEDIA} --set hookscript=local:snippets/no.sh`, 8)).to.contain('does not exist')
     expect(config(700)).to.equal(undefined)
   })
@@ -231,6 +237,7 @@ describe('root-only options and snippets', () => {
 
   it('explains how to enable snippets', async () => {
     for (const storage of ['local', 'nas']) await run(`storage set ${storage} --content iso`)
+
     expect(await run('snippet upload hook.sh', 8)).to.contain('storage set local --add-content snippets')
   })
 })

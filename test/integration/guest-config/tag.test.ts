@@ -21,6 +21,7 @@ for (const pveVersion of RELEASES) {
         const {json, ...rest} = await cluster.run(['proxmox', noun, 'tag', ...argv, '--json'])
         return {...rest, result: json()}
       }
+
       const tags = async () => (await run('list', name)).result.map(({tag}: {tag: string}) => tag)
       const writes = () => cluster.requests.filter(({method}) => method !== 'GET').length
 
@@ -63,6 +64,7 @@ for (const pveVersion of RELEASES) {
       it('renames a tag only on the guests that have it', async () => {
         await run('add', '-l', 'status=running', 'a')
         if (noun === 'vm') expect((await run('add', '9000', 'a')).exitCode).to.equal(0)
+
         const before = (await run('list')).result.find(({tag}: {tag: string}) => tag === 'a')
         const {exitCode, result} = await run('rename', 'a', 'b')
         expect(exitCode).to.equal(0)
@@ -89,11 +91,13 @@ for (const pveVersion of RELEASES) {
         let rivals = 0
         cluster.intercept = ({method}) => {
           if (method !== 'PUT' || rivals++ >= 2) return undefined
+
           const guests = cluster.simulator.world.store.of('guests')
           const now = guests.get(guest.vmid)!
           guests.update(guest.vmid, {config: {...now.config, tags: `${now.config['tags']};rival${rivals}`}})
           return undefined
         }
+
         const {exitCode} = await run('add', name, 'mine')
         expect(exitCode).to.equal(0)
         expect(rivals).to.equal(3)

@@ -71,8 +71,10 @@ describe('commands that follow each other without a pause', () => {
       } else {
         expect(status, history).to.equal(actualStatus())
       }
+
       const snapshots = Object.keys(store.of('guests').get(VMID)?.snapshots ?? {})
       if (/^snapshot (create|rollback)/.test(line)) expect(snapshots, history).to.include(name)
+
       for (const snapshot of deleted) expect(snapshots, history).not.to.include(snapshot)
     }
   }

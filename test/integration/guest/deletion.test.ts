@@ -17,11 +17,13 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode, stderr} = await cluster.run(['proxmox', ...argv, '--json'])
       return {exitCode, result: json(), stderr}
     }
+
     const stores = () => cluster.simulator.world.store
     const option = (vmid: number, options: object) => {
       const guests = stores().of('guests')
       guests.update(vmid, {config: {...guests.get(vmid)!.config, ...options}})
     }
+
     const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
 
     it('refuses a protected, locked, running or replicated guest before any request', async () => {

@@ -72,6 +72,7 @@ describe('inventory and ssh-config', () => {
       })
       return addresses((await cluster.run(['inventory', '-l', 'name=db', '--json'])).json())['db']
     }
+
     const bridge = nic('br0', OTHER_MAC, '192.0.2.7')
     expect(await chosen()).to.equal(undefined)
     expect(await chosen(bridge)).to.equal('192.0.2.7')
@@ -141,6 +142,7 @@ describe('inventory and ssh-config', () => {
         .to.match(/^[a-z]\w+$/)
         .and.not.be.oneOf(HOSTILE_HOST_NAMES)
     }
+
     expect(inventory.stdout).not.to.match(/\{[{%#]|lookup/)
     expect(inventory.stderr).to.contain('Web (VM 301): ignored its invalid cloud-init user')
 
@@ -148,6 +150,7 @@ describe('inventory and ssh-config', () => {
     for (const line of stdout.split('\n')) {
       expect(line).to.match(/^(?:|# [\w :]+|Host [\w.-]+\.pve| {2}(?:HostName|HostKeyAlias|User) \w[\w.:-]*)$/)
     }
+
     expect((await cluster.run(['ssh-config', '-l', 'vmid=300', '-o', 'name'])).stdout).to.equal('web_300.pve\n')
   })
 
@@ -155,6 +158,7 @@ describe('inventory and ssh-config', () => {
     const extend = (words: string[]) => words.flatMap((word) => ['_', '-', '.', '2e', 'a'].map((end) => word + end))
     const tags: string[] = []
     for (let words = ['']; words.length < 1000; tags.push(...words)) words = extend(words)
+
     const host = {name: 'a', address: '', addressSource: 'config', vmid: 100, type: 'qemu', status: 'running'} as const
     const groups = groupsOf({...host, tags})
     expect(new Set(groups).size).to.equal(groups.length)

@@ -126,6 +126,7 @@ describe('three hundred guests', () => {
     for (const vmid of managed) {
       expect((await ask('POST', '/cluster/ha/resources', {sid: `vm:${vmid}`, state: 'started'})).status).to.equal(200)
     }
+
     const {exitCode, json} = await cluster.run([
       ...['proxmox', 'vm', 'shutdown', '-l', 'tag=lab', ...QUICKLY, '--yes', '--json'],
     ])
@@ -138,6 +139,7 @@ describe('three hundred guests', () => {
     for (let index = 0; index < 24; index++) {
       expect(guests.get(1000 + index)!.run, `${1000 + index}`).to.equal(undefined)
     }
+
     expect(guests.get(1024)!.run).not.to.equal(undefined)
   })
 
@@ -150,6 +152,7 @@ describe('three hundred guests', () => {
       if (upid !== undefined && !polled.has(upid) && polled.add(upid).size === 16) running.signal('SIGINT')
       return undefined
     }
+
     const {exitCode, json, stderr} = await running
     expect(exitCode).to.equal(130)
     const {results, summary}: {results: Row[]; summary: object} = json()

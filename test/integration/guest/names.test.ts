@@ -18,12 +18,14 @@ describe('names of guests', () => {
     const {json, exitCode} = await cluster.run(['proxmox', ...argv, '--json'])
     return {exitCode, result: json()}
   }
+
   const rename = (vmid: number, name: string) => {
     const guests = cluster.simulator.world.store.of('guests')
     const {config} = guests.get(String(vmid))!
     guests.update(String(vmid), {config: {...config, [config['hostname'] === undefined ? 'name' : 'hostname']: name}})
     cluster.simulator.sendUpdates()
   }
+
   const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
   it('refuses a number that is the VMID of one guest and the name of another', async () => {

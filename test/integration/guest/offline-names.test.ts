@@ -76,6 +76,7 @@ async function lookups(): Promise<string[]> {
     const all = Object.values(args)
     const position = all.findIndex(({description}) => /names? or VMID/i.test(description ?? ''))
     if (position === -1 || aliases.has(id) || WITHOUT_LOOKUP.has(id)) return []
+
     const command = id.replace('proxmox:', '').replaceAll(':', ' ')
     const [guest, disk] = command.startsWith('lxc') ? ['box', 'mp0'] : ['app', 'scsi0']
     const values: Record<string, string> = {...ARGUMENTS, disk, pool: 'lab'}

@@ -198,6 +198,7 @@ describe('power of several guests', () => {
     const guests = cluster.simulator.world.store.of('guests')
     guests.update(vmid, {config: {...guests.get(vmid)!.config, startup: value}})
   }
+
   const posts = () =>
     cluster.requests.flatMap(({method, path}) => (method === 'POST' ? [Number(/\/(\d+)\//.exec(path)![1])] : []))
   const run = async (...argv: string[]) => {
@@ -226,6 +227,7 @@ describe('power of several guests', () => {
       if (method === 'POST') times.push(Date.now())
       return undefined
     }
+
     const {stderr} = await run('vm', 'start', '--all', '--verbose')
     expect(posts().slice(0, 2)).to.deep.equal([100, 101])
     expect(posts().slice(2).sort()).to.deep.equal([102, 103])
@@ -293,6 +295,7 @@ describe('power of several guests', () => {
       if (method === 'POST') guests.update(200, {run: undefined})
       return undefined
     }
+
     const {exitCode, result} = await run('lxc', 'stop', 'dns')
     expect(exitCode).to.equal(0)
     expect(result).to.include({status: 'stopped', changed: false})

@@ -17,6 +17,7 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode, stderr} = await cluster.run(['proxmox', ...argv, '--json'], {env})
       return {exitCode, result: json(), stderr}
     }
+
     const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
     const lock = (vmid: number, kind: string) => {
       const guests = cluster.simulator.world.store.of('guests')

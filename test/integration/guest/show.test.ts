@@ -71,6 +71,7 @@ describe('vm show and lxc show', () => {
     let requests = 0
     cluster.intercept = ({path}) => {
       if (!path.includes('/agent/')) return undefined
+
       requests++
       return {answer: {status: 403, reason: 'Permission check failed (/vms/100, VM.GuestAgent.Audit)', body: ''}}
     }

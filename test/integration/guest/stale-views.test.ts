@@ -86,6 +86,7 @@ describe('while the list of guests is out of date', () => {
       const {exitCode, stderr} = await cluster.run(['proxmox', ...command.split(' ')])
       expect(exitCode, `${command}: ${stderr}`).to.equal(5)
     }
+
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
@@ -110,6 +111,7 @@ describe('while the list of guests is out of date', () => {
         expect(await run(`${named(command, 'new')} --if-not-exists`)).to.include({vmid, changed: false})
         expect((await run(named(command, 'new'), 6)).error.code).to.equal('already-exists')
       }
+
       expect((await run(`${noun} rename ${noun === 'vm' ? 'git' : 'playground'} new`, 6)).error.code).to.equal(
         'already-exists',
       )
@@ -142,8 +144,10 @@ describe('while the list of guests is out of date', () => {
       const create = async () => {
         await exitStatus((await ask('POST', '/nodes/pve1/qemu', {vmid: '104', name: 'web'})).data)
       }
+
       cluster.intercept = ({method}) => {
         if (method !== 'POST' || rival !== undefined) return undefined
+
         rival = Promise.resolve()
         return {
           holdRequest: () => {
@@ -152,6 +156,7 @@ describe('while the list of guests is out of date', () => {
           },
         }
       }
+
       const {changed, error, vmid} = await run(`vm create web --empty --storage nas${flags}`, exitCode)
       expect(exitCode === 0 ? [vmid, changed] : [error.code]).to.deep.equal(
         exitCode === 0 ? [104, false] : ['already-exists'],
@@ -172,6 +177,7 @@ describe('while the list of guests is out of date', () => {
       let isFirst = true
       cluster.intercept = ({method}) => {
         if (method !== 'PUT' || !isFirst) return undefined
+
         isFirst = false
         return {
           async holdRequest() {
@@ -180,6 +186,7 @@ describe('while the list of guests is out of date', () => {
           },
         }
       }
+
       expect((await run('vm rename scratch web', 6)).error.code).to.equal('already-exists')
       const guests = [...cluster.simulator.world.store.of('guests').values()]
       const names = guests.filter(({vmid}) => [100, 101, 103].includes(vmid)).map(({config}) => config['name'])
@@ -224,6 +231,7 @@ describe('while the list of guests is out of date', () => {
       await run('vm create one-more --empty --storage nas --dry-run')
       return cluster.requests.filter(({path}) => /^\/nodes\/[^/]+\/(?:qemu|lxc)(?:$|\?|\/)/.test(path)).length
     }
+
     const few = await asked()
     expect(few).to.be.within(1, 6)
     await cluster.stop()

@@ -121,6 +121,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         if (path.includes('/101/status/current')) cluster.simulator.world.store.of('guests').delete(101)
         return undefined
       }
+
       const {exitCode, stderr, stdout} = await cluster.run(['proxmox', 'vm', 'stats', 'db', 'git'])
       expect(exitCode).to.equal(9)
       expect(stdout).to.contain('db').and.not.to.contain('git')

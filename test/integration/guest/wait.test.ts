@@ -22,6 +22,7 @@ for (const pveVersion of RELEASES) {
       const {exitCode, json} = await cluster.run(['proxmox', ...argv, '--json'])
       return {exitCode, result: json()}
     }
+
     /** Calls back at the n-th question about a guest's state, before it is answered. */
     const atQuestion = (vmid: number, n: number, change: () => void) => {
       let requested = 0
@@ -30,6 +31,7 @@ for (const pveVersion of RELEASES) {
         return undefined
       }
     }
+
     const start = (node: string, type: string, vmid: number) => {
       const {router, world} = cluster.simulator
       const path = `/nodes/${node}/${type}/${vmid}/status/start`
@@ -107,11 +109,13 @@ for (const pveVersion of RELEASES) {
       let requested = 0
       cluster.intercept = ({path}) => {
         if (!path.includes('/101/status/current')) return undefined
+
         requested += 1
         if (requested === 4) guests().update(101, {node: 'pve1'})
         if (requested === 6) guests().update(101, {run: undefined})
         return requested === 2 || requested === 3 ? {drop: 'before'} : undefined
       }
+
       const {exitCode, result} = await run('vm', 'wait', 'git', '--for', 'stopped', ...QUICK)
       expect(exitCode).to.equal(0)
       expect(result).to.include({node: 'pve1', status: 'stopped'})
@@ -124,6 +128,7 @@ for (const pveVersion of RELEASES) {
           behaviour: {...behaviour, agent: {exec: {'cloud-init status --long': {'out-data': text}}}},
         })
       }
+
       says('status: running\n')
       atQuestion(100, 3, () => says('status: done\nextended_status: done\n'))
       expect((await run('vm', 'wait', 'db', '--for', 'cloud-init', ...QUICK)).exitCode).to.equal(0)

@@ -19,6 +19,7 @@ function skippingClock(isHopeless: () => boolean): Clock {
     now: () => Date.now() + skippedMs,
     sleep(milliseconds, signal) {
       if (milliseconds >= SLOW_ANSWER_MS || !isHopeless()) return systemClock.sleep(milliseconds, signal)
+
       skippedMs += milliseconds
       return systemClock.sleep(0, signal)
     },
@@ -55,6 +56,7 @@ for (const pveVersion of RELEASES) {
       ]
       return Object.fromEntries(rows.map((row) => [row.vmid, `${row.node} ${row.status}`]))
     }
+
     const journals = (): string[] => readdirSync(path.join(folder, 'drains'))
 
     const migrations = () =>
@@ -77,6 +79,7 @@ for (const pveVersion of RELEASES) {
       expect(drained.stderr).to.contain('To move:')
       const after = await where()
       for (const {to, vmid} of moves as {vmid: number; to: string}[]) expect(after[vmid]).to.equal(`${to} running`)
+
       expect(journals()).to.have.lengthOf(1)
       expect((await node('drain', 'pve2', '--yes')).json()).to.include({changed: false, empty: true})
 
@@ -179,9 +182,11 @@ for (const pveVersion of RELEASES) {
     it('a drain exits with 8 if the quorum is lost, and can be resumed', async () => {
       cluster.intercept = ({method, path: to}) => {
         if (method !== 'POST' || !to.endsWith('/migrate')) return
+
         cluster.intercept = undefined
         return cluster.simulator.faults.add({kind: 'no-quorum'}).then(() => undefined) as never
       }
+
       const stopped = await node('drain', 'pve2', '--parallel', '1', '--yes')
       expect([stopped.exitCode, stopped.json().error.code]).to.deep.equal([8, 'no-quorum'])
       expect(stopped.json().error.hint).to.contain('homelab proxmox node drain pve2')
@@ -198,9 +203,11 @@ for (const pveVersion of RELEASES) {
         const [{to}] = (await node('drain', 'pve2', '--dry-run')).json().moves
         cluster.intercept = ({method, path: requested}) => {
           if (method !== 'POST' || !requested.endsWith('/migrate')) return
+
           cluster.intercept = undefined
           return cluster.simulator.faults.add({kind: 'node-offline', node: to}).then(() => undefined) as never
         }
+
         const stopped = await cluster.run(['proxmox', 'node', 'drain', 'pve2', '--parallel', '1', '--yes', '--json'], {
           env: {HOMELAB_STATE_DIR: folder},
           runtime: skippingClock(() => cluster.intercept === undefined),
@@ -216,10 +223,12 @@ for (const pveVersion of RELEASES) {
       const sent = migrations()
       cluster.intercept = ({method, path: to}) => {
         if (method !== 'POST' || !to.endsWith('/migrate')) return
+
         cluster.intercept = undefined
         cluster.simulator.world.store.of('guests').update(String(second.vmid), {node: other})
         return
       }
+
       const stopped = await node('drain', 'pve2', '--parallel', '1', '--yes')
       expect(stopped.exitCode, stopped.stdout).to.equal(8)
       expect(stopped.json().error.details).to.include({reason: 'moved-by-others', vmid: second.vmid, node: other})

@@ -30,6 +30,7 @@ describe('maintenance of a node', () => {
     })
     return {exitCode, result: json()}
   }
+
   const haManager = (text: string): void =>
     fs.writeFileSync(path.join(folder, 'ha-manager'), `#!/bin/sh\n${text}\n`, {mode: 0o755})
 
@@ -80,6 +81,7 @@ for (const pveVersion of RELEASES) {
       const done = await cluster.run(['proxmox', 'api', 'post', to, ...data.flatMap((field) => ['-d', field])])
       expect(done.exitCode, done.stderr).to.equal(0)
     }
+
     /** The guest belongs on pve2. */
     const prefer = async (strict: boolean) => {
       const rules = cluster.simulator.world.store.of('haRules')
@@ -93,10 +95,12 @@ for (const pveVersion of RELEASES) {
         cluster.simulator.world.store.of('haResources').update('vm:101', {group: 'home'})
       }
     }
+
     const settled = async () => {
       const services = () => cluster.simulator.world.store.of('haManager').get('manager')?.services ?? {}
       while (services()['vm:101']?.running !== 1) await new Promise((resolve) => void setTimeout(resolve, 20))
     }
+
     const node = (...argv: string[]) =>
       cluster.run(['proxmox', 'node', ...argv, '--json'], {
         env: {HOMELAB_STATE_DIR: folder, ...ssh.env},

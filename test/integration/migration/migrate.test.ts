@@ -16,6 +16,7 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode} = await cluster.run(['proxmox', noun, 'migrate', ...argv, '--json'])
       return {exitCode, result: json()}
     }
+
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
 
     it('migrates a running VM, and does nothing the second time', async () => {

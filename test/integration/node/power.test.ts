@@ -134,6 +134,7 @@ for (const pveVersion of RELEASES) {
           if (path === '/cluster/status' && requested().length > 0 && ++polls === 3) running.signal('SIGINT')
           return undefined
         }
+
         const running = node('wake', 'pve3')
         const {exitCode, json} = await running
         expect([exitCode, json().error.code]).to.deep.equal([130, 'interrupted'])
@@ -143,6 +144,7 @@ for (const pveVersion of RELEASES) {
 
       it('waking fails if no other node can send the packet', async () => {
         for (const nodeName of ['pve1', 'pve2', 'pve3']) await cluster.simulator.powerOff(nodeName)
+
         const {exitCode, json} = await node('wake', 'pve3', '--timeout', '5s')
         expect([exitCode, json().error.code]).to.deep.equal([3, 'unreachable'])
       })

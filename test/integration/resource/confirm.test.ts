@@ -39,6 +39,7 @@ describe('confirm-or-revert in apply and undo', () => {
       await onPause()
       await cluster.simulator.advance(milliseconds / 1000)
     }
+
     return answer(cluster, ['proxmox', ...argv], {configDir: folder.configDir, env, runtime: {sleep}}, answers)
   }
 
@@ -81,15 +82,19 @@ describe('confirm-or-revert in apply and undo', () => {
     const {store} = cluster.simulator.world
     cluster.intercept = ({method, path}) => {
       if (method !== 'PUT' || path !== OPTIONS) return undefined
+
       cluster.intercept = undefined
       onPause = async () => {
         const firewall = store.of('firewall').get('cluster')
         if (firewall?.aliases?.length !== 0) return
+
         store.of('firewall').put('cluster', {...firewall, options: {enable: 1}})
         onPause = async () => {}
       }
+
       return {drop: 'before'}
     }
+
     expect((await apply(FIREWALL, ['y'])).exitCode).to.equal(11)
     expect(store.of('firewall').get('cluster')?.options).to.deep.equal({})
     await expectNoFirewall()
@@ -106,6 +111,7 @@ describe('confirm-or-revert in apply and undo', () => {
     const sockets: net.Socket[] = []
     const proxy = net.createServer((socket) => {
       if (isOn()) return void socket.resetAndDestroy()
+
       const upstream = net.connect(Number(port), hostname)
       sockets.push(socket, upstream)
       socket
@@ -118,6 +124,7 @@ describe('confirm-or-revert in apply and undo', () => {
     const {exitCode, stderr} = await apply(FIREWALL, ['y'], env)
     proxy.close()
     for (const socket of sockets) socket.destroy()
+
     expect(stderr).to.contain('the change was undone: it blocked this machine')
     expect(exitCode).to.equal(11)
     await expectNoFirewall()

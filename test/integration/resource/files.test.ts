@@ -46,6 +46,7 @@ describe('resource files', () => {
   it('export never writes through a linked folder', async () => {
     const outside = path.join(folder.path, '../outside')
     for (const made of [folder.path, outside]) fs.mkdirSync(made, {recursive: true})
+
     fs.symlinkSync(outside, path.join(folder.path, 'vms'))
     const {exitCode, stderr} = await folder.export('vm')
     expect([exitCode, fs.readdirSync(outside)]).to.deep.equal([8, []])
@@ -57,6 +58,7 @@ describe('resource files', () => {
       folder.write('a.yaml', 'kind: container\n---\nkind: vm\nname: a\ncpus: 2\n')
       const {stderr} = await folder.diff()
       for (const remedy of ['mean lxc?', 'mean cores?']) expect(stderr).to.contain(remedy)
+
       expect((await folder.run(['apply', 'cluster'])).stderr).to.contain('homelab proxmox apply -f cluster')
     })
 
@@ -80,6 +82,7 @@ describe('resource files', () => {
       ]) {
         expect(stderr).to.contain(line)
       }
+
       expect(stderr).not.to.contain('hunter22')
       expect(cluster.requests).to.have.length(start)
     })

@@ -39,10 +39,12 @@ describe('firewalls in resource files', () => {
     server = await startCluster()
     folder = new ResourceFolder(server)
   }
+
   const stop = async () => {
     folder.remove()
     await server.stop()
   }
+
   beforeEach(start)
   afterEach(stop)
 
@@ -63,6 +65,7 @@ describe('firewalls in resource files', () => {
     for (const path of paths) {
       answers[path] = (await connection.request('get', path)).unwrapOr(undefined)?.data as Values[]
     }
+
     connection.close()
     return answers
   }
@@ -84,6 +87,7 @@ describe('firewalls in resource files', () => {
     for (const argv of [['firewall'], ['node', 'pve1'], ['vm', 'db']]) {
       documents.push((await folder.run(['export', ...argv])).stdout)
     }
+
     expect(documents[0]).to.contain('Office: {address: 192.0.2.7, comment: desk}')
     await stop()
     await start()
@@ -110,6 +114,7 @@ describe('firewalls in resource files', () => {
     expect(writes.at(-1)).to.equal(`DELETE ${CLUSTER}/aliases/Office`)
     const answers = await raw()
     for (const list of ['aliases', 'ipset', 'groups', 'rules']) expect(answers[`${CLUSTER}/${list}`]).to.deep.equal([])
+
     expect(answers[`${CLUSTER}/options`]).to.include({policy_in: 'DROP'})
     expect((await folder.run(['undo', '--yes'])).exitCode).to.equal(0)
     expect(await raw()).to.deep.equal(before)
@@ -162,6 +167,7 @@ describe('firewalls in resource files', () => {
       if (method === 'POST' && ++posts === 2) server.simulator.world.store.of('firewall').put('cluster', {rules: []})
       return undefined
     }
+
     expect((await folder.apply()).exitCode).to.equal(6)
   })
 

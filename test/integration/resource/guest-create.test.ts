@@ -58,6 +58,7 @@ describe('the lifecycle of guests in resource files', () => {
       const {status} = await get(`/nodes/${node}/${id}/status/current`)
       return [vmid, {...config, node, status}]
     }
+
     return Object.fromEntries(await Promise.all(rows.filter(({vmid}) => vmid !== undefined).map(read)))
   }
 

@@ -23,6 +23,7 @@ describe('exported guests', () => {
         const folder = new ResourceFolder(cluster)
         try {
           for (const kind of ['vm', 'lxc']) expect((await folder.export(kind)).exitCode).to.equal(0)
+
           const start = cluster.requests.length
           const applied = await folder.apply('--json')
           expect(applied.json(), applied.stderr).to.include({ok: true, changed: false})
@@ -332,9 +333,11 @@ describe('apply for existing guests', () => {
   it('sends the digest, so that a change just before its request is not overwritten', async () => {
     cluster.intercept = ({method}) => {
       if (method === 'GET') return undefined
+
       cluster.intercept = undefined
       return {holdRequest: async () => void (await send('put', `${STOPPED}/config`, {cores: 5}))}
     }
+
     expect((await describeAs({kind: 'vm', vmid: 105, cores: 3}).apply()).exitCode).to.equal(6)
     expect(await config(STOPPED)).to.include({cores: 5})
   })

@@ -130,6 +130,7 @@ describe('history and undo', () => {
       if (to.endsWith('/103/resize')) record = fs.readFileSync(path.join(historyFolder(), '1.json'), 'utf8')
       return undefined
     }
+
     await folder.apply()
     expect(JSON.parse(record).changes[0]).to.include({id: '100', state: 'confirmed'})
   })
@@ -137,9 +138,11 @@ describe('history and undo', () => {
   it('undo does not delete what someone else created just before the command tried to', async () => {
     cluster.intercept = ({method}) => {
       if (method !== 'POST') return undefined
+
       cluster.intercept = undefined
       return {holdRequest: async () => void (await elsewhere('vm clone ubuntu-22.04 theirs --vmid 160'))}
     }
+
     await run('vm clone ubuntu-22.04 ours --vmid 160', 6)
     expect((await run('undo --yes', 6)).stderr).to.contain('someone else may have made')
   })
@@ -186,6 +189,7 @@ describe('history and undo', () => {
       if (method === 'PUT') record = fs.readFileSync(file, 'utf8')
       return undefined
     }
+
     await run(`api put ${DB} -d cores=7`)
     cluster.intercept = undefined
     // The file as a kill during the request would have left it.

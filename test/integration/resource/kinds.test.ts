@@ -160,6 +160,7 @@ describe('the cluster-wide resource kinds', () => {
     for (const selection of ['vmids: [100]', 'exclude: [101]', 'pool: lab', 'all: true', 'vmids: [101]']) {
       await apply(`kind: backup-job, name: rest, ${selection}`)
     }
+
     expect(await get('/cluster/backup/rest')).not.to.have.any.keys('all', 'pool', 'exclude')
   })
 
@@ -214,6 +215,7 @@ describe('the cluster-wide resource kinds', () => {
       const {comment, members} = await get('/pools/lab')
       return [await get('/access/acl'), comment, members.map(({id}: {id: string}) => id)]
     }
+
     const expected = await read()
     for (let allowed = 1; allowed < length; allowed++) {
       await apply(...before)

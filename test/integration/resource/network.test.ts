@@ -53,11 +53,13 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     server = await startCluster({fixture: FIXTURE, ...options})
     folder = new ResourceFolder(server)
   }
+
   const restart = async (options: SimulatorOptions = {}) => {
     await server.stop()
     server = await startCluster({fixture: FIXTURE, ...options})
     folder.cluster = server
   }
+
   beforeEach(() => start())
   afterEach(async () => {
     folder.remove()
@@ -140,6 +142,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
       for (const kind of ['node', 'interface', 'sdn-controller', 'sdn-zone', 'sdn-vnet', 'sdn-subnet']) {
         await folder.export(kind)
       }
+
       expect(await succeeds(() => folder.apply())).to.deep.equal([])
 
       await restart({pveVersion: version})

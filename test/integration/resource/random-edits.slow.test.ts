@@ -18,6 +18,7 @@ async function identities(cluster: TestCluster) {
   const volumes: string[] = []
   for (const {node, storage} of await send(cluster, 'GET /cluster/resources', {type: 'storage'})) {
     if (!['local-lvm', 'nas', 'tank'].includes(storage)) continue
+
     for (const {volid} of await send(cluster, `GET /nodes/${node}/storage/${storage}/content`)) {
       volumes.push(`${node} ${volid}`)
     }

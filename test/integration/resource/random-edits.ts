@@ -89,6 +89,7 @@ export function edited(original: Document, random: Random): Document {
   const kind = String(document['kind'])
   const isGuest = kind === 'vm' || kind === 'lxc'
   if (!isGuest && random() < 0.1) return {...document, absent: true}
+
   const edits = [
     setValue,
     setValue,
@@ -127,6 +128,7 @@ function setValue(document: Editable, random: Random): void {
 function editDisk(document: Editable, random: Random): void {
   // A replication job cannot be created again once the disks have left ZFS.
   if (document['name'] === 'replica') return
+
   const isVm = document['kind'] === 'vm'
   const slots = mapAt(document, isVm ? 'disks' : 'mounts')
   const main = isVm ? mapAt(slots, 'scsi0') : mapAt(document, 'rootfs')

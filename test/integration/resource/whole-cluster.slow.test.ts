@@ -24,6 +24,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         source = await startCluster({fixture, pveVersion})
         target = await startCluster({fixture: withoutGuests(fixture), pveVersion})
         if (fixture === demo) await buildWholeCluster(source)
+
         folder = new ResourceFolder(source)
         expect((await folder.export()).exitCode).to.equal(0)
       })
@@ -49,6 +50,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         addSecretReferences(folder)
         // The API does not accept this VM's ISO image as a disk.
         if (fixture === ODD_GUESTS) await attachAsCdRom()
+
         folder.cluster = target
         const env = {...LAB_ENV, ...ROOT_LOGIN, PATH: process.env['PATH'] ?? ''}
         const {exitCode, stderr, stdout} = await folder.run(
@@ -60,6 +62,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         const expected = await rawCluster(source)
         const withRawLines = Object.values(expected).filter((answer) => Reflect.has(Object(answer), 'lxc'))
         for (const config of withRawLines) Reflect.deleteProperty(Object(config), 'lxc')
+
         expect(exitCode, stdout + stderr.slice(-3000)).to.equal(withRawLines.length === 0 ? 0 : 9)
         expect(differencesBetween(expected, await rawCluster(target)).join('\n')).to.equal('')
       })

@@ -53,6 +53,7 @@ describe('the most common screens', () => {
     const text = screens.join('\n')
     const file = new URL(`${name}.txt`, import.meta.url)
     if (process.env['RECORD']) fs.writeFileSync(file, text)
+
     expect(text).to.equal(fs.readFileSync(file, 'utf8'))
 
     // Commands and links are never wrapped, so that they can be copied.

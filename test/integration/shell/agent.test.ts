@@ -30,6 +30,7 @@ for (const pveVersion of RELEASES) {
         const {details, hint} = failed.json().error
         return `${details.reason}: ${hint}`
       }
+
       expect(await error('git')).to.match(/^agent-not-configured: .*vm set git agent=1/)
       expect(await error('ci')).to.match(/^agent-not-answering: .*systemctl restart qemu-guest-agent/)
       expect(await error('scratch')).to.match(/^not-running: .*vm start scratch/)

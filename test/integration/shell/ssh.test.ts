@@ -141,6 +141,7 @@ describe('the login of vm ssh', () => {
     for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id']) {
       expect(setsOption(line.split(' '), 'User'), line).to.equal(true)
     }
+
     for (const line of ['ls -l', '-t ls -l', '-ilab', '-o UserKnownHostsFile=x', '-- -l']) {
       expect(setsOption(line.split(' '), 'User'), line).to.equal(false)
     }
@@ -150,6 +151,7 @@ describe('the login of vm ssh', () => {
     for (const line of ['ls', '-t ls', '-p22 ls', '-- -x', '-o RemoteCommand=ls']) {
       expect(hasRemoteCommand(line.split(' ')), line).to.equal(true)
     }
+
     for (const line of ['-t', '-NL 80:localhost:80', '-o User=ann', '-v --']) {
       expect(hasRemoteCommand(line.split(' ')), line).to.equal(false)
     }
@@ -185,6 +187,7 @@ describe('the login of vm ssh', () => {
       if (path.endsWith('/network-get-interfaces') && ++polls === 2) guests.update(vmid, {run: booted})
       return undefined
     }
+
     expect(await run('vm', 'ssh', 'web', '--timeout', '1m', '--', 'hostname')).to.include({
       exitCode: 0,
       stdout: 'web\n',
@@ -215,8 +218,10 @@ describe('vm ssh during the first boot', () => {
       if (path.endsWith('/agent/exec') && ++commands > 2) {
         guests.update(vmid, {run: commands === 3 ? {...finished, isBootStuck: true} : finished})
       }
+
       return undefined
     }
+
     const {stderr, stdout} = await run('vm ssh web -- hostname')
     expect(stdout).to.equal('web\n')
     expect(stderr).to.include('--no-wait').and.include('--no-upgrade')

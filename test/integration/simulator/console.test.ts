@@ -12,6 +12,7 @@ function frame(payload: Buffer, {first = 0x82, masked = true} = {}): Buffer {
   header[0] = first
   header[1] = (masked ? 0x80 : 0) | (payload.length > 125 ? 127 : payload.length)
   if (payload.length > 125) header.writeBigUInt64BE(BigInt(payload.length), 2)
+
   const mask = Buffer.from([1, 2, 3, 4])
   const body = masked ? Buffer.from(payload.map((byte, at) => byte ^ mask[at % 4]!)) : payload
   return Buffer.concat([header, ...(masked ? [mask] : []), body])

@@ -22,6 +22,7 @@ describe('simulator commands', () => {
     const done = await runProcess(argv, {HOMELAB_CONFIG_DIR: configDir})
     return {...done, json: () => JSON.parse(done.stdout)}
   }
+
   const simulator = (verb: string, ...argv: string[]) => run('simulator', verb, '--name', 'test', '--json', ...argv)
   const start = (...argv: string[]) => simulator('start', '--speed', 'instant', ...argv)
   const isAlive = (pid: number): boolean => {

@@ -74,6 +74,7 @@ describe('simulator server', () => {
       if (request.path !== '/nodes') return handle(world, request, found)
       return new Promise<void>((resolve) => (go = resolve)).then(() => handle(world, request, found))
     }
+
     await api('/version')
     const slow = api('/nodes')
     while (workers.length < 2) await new Promise(setImmediate)
@@ -269,6 +270,7 @@ describe('simulator server', () => {
       await simulator.powerOn('pve3')
       expect((await api('/nodes/pve3/status', {headers})).status).to.equal(200)
       for (let polls = 0; polls < 100 && !isRunning(); polls++) await api('/version', {headers})
+
       expect(isRunning()).to.equal(true)
     } finally {
       await simulator.reset('recorded')

@@ -42,6 +42,7 @@ describe('a trial with the simulator', () => {
         async sleep(milliseconds, signal) {
           // Longer waits are time limits, which run at the same time as the work.
           if (milliseconds > LONGEST_PAUSE_MS) return systemClock.sleep(milliseconds, signal)
+
           skippedMs += Math.ceil(milliseconds)
           await cluster.simulator.advance(milliseconds / 1000)
           await new Promise(setImmediate)

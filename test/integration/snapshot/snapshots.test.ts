@@ -52,6 +52,7 @@ describe('snapshots', () => {
     const whole = Object.entries(snapshots).map(([name, snapshot]) => [name, {config: now.config, ...snapshot}])
     guests().update(vmid, {config, snapshots: Object.fromEntries(whole)})
   }
+
   const at = (text: string) => Date.parse(text) / 1000
   const AUTO = 'homelab:auto'
 
@@ -118,6 +119,7 @@ describe('snapshots', () => {
         expect(guest(201).run).to.equal(undefined)
         await done('create', 'proxy', 'later')
         if (storage === 'tank') await refused(8, 'rollback', 'proxy', 'before', '--yes')
+
         await done('delete', 'proxy', 'before', 'later', '--yes')
         expect(names(201)).to.deep.equal([])
       })
@@ -195,6 +197,7 @@ describe('snapshots', () => {
     for (const name of ['current', 'x', '1st', 'a.b', 'a'.repeat(41), 'x{what}']) {
       expect((await refused(2, 'create', 'web', '--name', name)).code, name).to.equal('usage')
     }
+
     expect((await refused(2, 'create', 'dns', 'vzdump')).message).to.contain('container')
     expect((await refused(2, 'create', 'web', 'db')).hint).to.contain('--name db')
     expect((await refused(5, 'create', 'nobody', 'before')).code).to.equal('not-found')
@@ -305,6 +308,7 @@ describe('snapshots', () => {
   it('deletes intermediate snapshots of several guests, and skips guests without them', async () => {
     await open()
     for (const name of ['first', 'second', 'third']) await done('create', 'web', name)
+
     await done('create', 'db', 'second')
     const {exitCode, result} = await run('delete', '--all', 'second', '--yes')
     expect(exitCode).to.equal(0)
@@ -322,6 +326,7 @@ describe('snapshots', () => {
     ]) {
       await refused(2, 'delete', ...guestWords, 'build', '--if-exists', '--yes')
     }
+
     const {hint} = await refused(2, 'delete', 'web', 'db', 'build', '--if-exists', '--yes')
     await done(...hint.split('homelab proxmox snapshot ')[1].split(' '), '--yes')
     expect([names(100), names(101)]).to.deep.equal([[], []])
@@ -330,6 +335,7 @@ describe('snapshots', () => {
   it('snapshot delete accepts a snapshot that has the name of a guest, also the second time', async () => {
     await open()
     for (const name of ['db', 'build']) await done('create', 'web', '--name', name)
+
     await done('delete', 'web', 'db', 'build', '--yes')
     await done('delete', 'web', 'db', '--if-exists', '--yes')
     expect(names(100)).to.deep.equal([])

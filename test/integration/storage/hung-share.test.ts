@@ -55,6 +55,7 @@ async function readingLines(upid: string): Promise<string[]> {
     const {aliases, flags, hiddenAliases, id} = command
     const name = id.replaceAll(':', ' ')
     if ([...aliases, ...hiddenAliases].includes(id) || EXCEPTIONS.some(([pattern]) => pattern.test(name))) continue
+
     const onlyReads = name.startsWith('proxmox ') ? isReadOnly(name.replace('proxmox ', '')) : !('dry-run' in flags)
     if (onlyReads || name in LINES) lines.push(`${name} ${LINES[name] ?? requiredArguments(command, upid)}`.trim())
   }
@@ -64,6 +65,7 @@ async function readingLines(upid: string): Promise<string[]> {
 
 function requiredArguments({args, id}: Command.Loadable, upid: string): string {
   if ('node' in args) return 'pve1'
+
   const guest = id.includes(':vm:') ? 'db' : 'dns'
   // These commands take a selection instead, so their guest is optional.
   if (/:agent:|:ip$/.test(id)) return guest
@@ -110,8 +112,10 @@ describe('commands beside a hung share', function () {
     for (const line of lines) {
       const {exitCode, stderr} = await run(line)
       if (exitCode === EXIT_CODES.usage) faults.push(`${line} needs an entry in LINES: ${stderr}`)
+
       for (const {blockedWorkers, node} of simulator.world.members()) {
         if (blockedWorkers) faults.push(`${line} blocked a worker of ${node}`)
+
         simulator.world.store.of('nodes').update(node, {blockedWorkers: undefined})
       }
     }

@@ -37,6 +37,7 @@ describe('after a killed task', () => {
   for (const [line, taskType, exitCode] of ROUTES) {
     it(`${line} deletes its volume, and its commands remove the rest`, async () => {
       if (taskType.endsWith('restore')) await lab.backUp(line.split(' ')[2]!)
+
       await kill(taskType)
       const output = await lab.expectExit(exitCode, line)
       expect(strayVolumes(lab), output).to.deep.equal([])
@@ -88,9 +89,11 @@ describe('after a killed task', () => {
       lab.onTick = () => {
         const task = [...world().store.of('tasks').values()].find(({type}) => type === 'vzclone')
         if (task === undefined) return
+
         world().tasks.kill(task.upid)
         setOptions(world(), vmid, options)
       }
+
       expect(await lab.expectExit(7, CLONE)).not.to.contain('pvesm free')
       expect(findVolume(world(), 'thin:vm-777-disk-0', 'pve1')).not.to.equal(undefined)
     })

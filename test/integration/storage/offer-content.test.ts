@@ -24,6 +24,7 @@ describe('a cluster without a storage for images', () => {
     for (const line of [upload, 'proxmox image download https://images.example/disk.raw']) {
       expect((await run(line)).stderr).to.include(`homelab ${enable}\n`)
     }
+
     await run(enable)
     expect(await run(upload)).to.include({exitCode: 0})
   })

@@ -84,6 +84,7 @@ describe('images as they are published', () => {
       expect(exitCode, stdout + stderr).to.equal(0)
       return json()
     }
+
     const transfers = () => cluster.requests.flatMap((request) => /(?:upload|download-url)$/.exec(request.path) ?? [])
 
     it('transfers a signed raw .img.gz once for all VMs and runs', async () => {

@@ -541,6 +541,7 @@ describe('storage', () => {
 
         return undefined
       }
+
       const {exitCode, result} = await run('storage', 'set', 'nas', '--content', 'iso')
       expect(exitCode).to.equal(6)
       expect(result.error).to.include({code: 'digest-changed'})

@@ -52,6 +52,7 @@ export class ThinPoolLab {
     now: () => Math.floor(this.cluster.simulator.world.clock.nowMs()),
     sleep: async (milliseconds: number, signal?: AbortSignal) => {
       if (signal?.aborted === false && SLOW_ANSWER_MS.includes(milliseconds)) return void (await once(signal, 'abort'))
+
       await this.cluster.simulator.advance(milliseconds / 1000)
       this.minFreeBytes = Math.min(this.minFreeBytes, this.freeBytes)
       this.onTick()
@@ -129,6 +130,7 @@ export class ThinPoolLab {
   whenRestore(status: 'OK' | undefined, act: () => void): void {
     this.onTick = () => {
       if (!this.restores().includes(status)) return
+
       this.onTick = () => {}
       act()
     }

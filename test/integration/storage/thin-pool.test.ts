@@ -67,6 +67,7 @@ describe('tasks that write to a thin pool', () => {
       if (isInPlace) lab.shrinkDisks()
       if (given !== undefined) await lab.expectExit(0, given)
       if (!hasLog) lab.loseLogs()
+
       await lab.clock.sleep(20_000)
       lab.leave(freeGib, pool)
     }
@@ -194,6 +195,7 @@ describe('tasks that write to a thin pool', () => {
         if (/\/tasks\/.*\/status$/.test(path)) running.signal('SIGINT')
         return undefined
       }
+
       expect((await running).stderr)
         .to.contain('task stop')
         .and.not.to.contain('task wait')

@@ -30,6 +30,7 @@ describe('an unknown storage', () => {
     const context = `{endpoints: '${url}', fingerprint: '${fingerprint}', token: ${token}${settings === '' ? '' : `, ${settings}`}}`
     folder.write('config.yaml', `currentContext: lab\ncontexts:\n  lab: ${context}\n`)
   }
+
   beforeEach(() => configure(''))
 
   const run = (...argv: string[]) => runCommand(['proxmox', ...argv], {configDir: folder.path})

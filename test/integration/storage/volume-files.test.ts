@@ -273,6 +273,7 @@ describe('files on storages', () => {
         ['storage', 'usage', 'local'],
       ]
       for (const list of lists) expect((await cluster.run(['proxmox', ...list])).stderr, list.join(' ')).to.equal('')
+
       cluster.simulator.world.killNode('pve3')
       for (const list of lists) {
         const {exitCode, stderr} = await cluster.run(['proxmox', ...list])

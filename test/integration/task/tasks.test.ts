@@ -17,6 +17,7 @@ for (const pveVersion of RELEASES) {
       const {json, ...rest} = await cluster.run(['proxmox', 'task', ...argv, '--json'])
       return {...rest, result: json()}
     }
+
     const start = (noun: string, name: string) => cluster.run(['proxmox', noun, 'start', name, '--json'])
     /** A task that runs until it is stopped. */
     const hanging = async (noun: string, name: string): Promise<string> => {
@@ -25,6 +26,7 @@ for (const pveVersion of RELEASES) {
       cluster.simulator.world.tasks.fault = () => undefined
       return json().upid
     }
+
     const failing = async (text: string): Promise<string> => {
       cluster.simulator.world.tasks.fault = () => ({kind: 'fail', text})
       const {json} = await cluster.run(['proxmox', 'vm', 'start', 'scratch', '--json'])
@@ -222,6 +224,7 @@ for (const pveVersion of RELEASES) {
           if (path.includes(encodeURIComponent(slow)) && ++requested === 2) cluster.simulator.world.tasks.stop(slow)
           return undefined
         }
+
         const all = await task('wait', slow, good)
         expect(all.exitCode).to.equal(9)
         expect(all.result.summary).to.deep.equal({ok: 1, failed: 1})

@@ -179,6 +179,7 @@ describe('template build on several nodes', () => {
     expect(new Set(json().results.map(({vmid}: Template) => vmid)).size).to.equal(3)
     expect(web.requested.filter((request) => request.endsWith('/SHA256SUMS'))).to.have.length(1)
     for (const node of ['pve1', 'pve2', 'pve3']) expect(await images(node), node).to.deep.equal([])
+
     const clone = await run('vm', 'create', 'web', 'lab-1', '--node', 'pve2')
     expect(clone.json()).to.include({node: 'pve2'})
   })

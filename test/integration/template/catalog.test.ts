@@ -95,11 +95,13 @@ describe('templates from the catalog', () => {
     const firstScripts: (string | undefined)[] = []
     server.cluster.intercept = ({path}) => {
       if (!path.endsWith('/status/start')) return undefined
+
       const volumes = [...server.cluster.simulator.world.store.of('volumes').values()]
       const [userData = ''] = volumes.flatMap((volume) => seedIn(volume)?.['user-data'] ?? [])
       firstScripts.push(parseUserData(userData).scripts[0]?.text)
       return undefined
     }
+
     expect((await server.run('vm create web ubuntu-26.04')).exitCode).to.equal(0)
     await server.run('template build ubuntu-24.04')
     expect(firstScripts.map((script) => script?.includes('rd.systemd.mask'))).to.deep.equal([true, false])

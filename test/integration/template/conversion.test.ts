@@ -17,6 +17,7 @@ for (const pveVersion of RELEASES) {
       const {json, exitCode} = await cluster.run(['proxmox', ...argv, '--json'])
       return {exitCode, result: json()}
     }
+
     const posts = () => cluster.requests.filter(({method}) => method === 'POST')
 
     for (const [noun, stopped, running, task] of [

@@ -33,6 +33,7 @@ describe('building a template with the guest agent', () => {
       if (started !== undefined) configs.push(started.config)
       return undefined
     }
+
     return configs
   }
 
@@ -76,10 +77,12 @@ describe('building a template with the guest agent', () => {
     let sleptMs = 0
     server.cluster.intercept = ({method, path: requested}) => {
       if (method !== 'POST' || !/\/(?:download-url|qemu|start)$/.test(requested)) return undefined
+
       sleptMs += 3_600_000
       void server.cluster.simulator.advance(3600)
       return undefined
     }
+
     const runtime = {now: () => Date.now() + sleptMs, suspendedMs: () => sleptMs}
     const {exitCode, stderr} = await server.cluster.run(`proxmox ${CREATE} --poll-interval 10ms`.split(' '), {runtime})
     expect(exitCode, stderr).to.equal(0)
@@ -165,6 +168,7 @@ describe('building a template with the guest agent', () => {
       if (request.path.endsWith('/agent/exec')) server.skippedMs = ++attempts * 11 * 60_000
       return undefined
     }
+
     expect((await server.run(CREATE)).json().error.message).to.contain('guest agent did not answer')
     expect(attempts).to.equal(1)
     expect((await server.run(`${CREATE} --timeout 30m`)).json().error.message).to.contain('guest agent did not answer')
@@ -186,10 +190,12 @@ describe('building a template with the guest agent', () => {
     server.cluster.intercept = (request) => {
       const [guest] = server.guests()
       if (!request.path.endsWith('/termproxy') || !guest?.run?.cloudInit) return undefined
+
       const cloudInit = {...guest.run.cloudInit, output: []}
       world.store.of('guests').update(guest.vmid, {run: {...guest.run, cloudInit}})
       return undefined
     }
+
     const {exitCode, stderr} = await server.cluster.run(['proxmox', 'template', 'build', 'debian-13'])
     expect(exitCode).to.equal(11)
     expect(stderr).to.contain('the first boot failed').and.contain('--vlan')
@@ -206,6 +212,7 @@ describe('building a template with the guest agent', () => {
       request.method === 'POST' && request.path.endsWith('/qemu') ? {holdRequest} : undefined
     const create = (name: string) => runProcess(['vm', 'create', name, 'debian-13'], server.cluster.env)
     for (const {exitCode, stderr} of await Promise.all([create('a'), create('b')])) expect(exitCode, stderr).to.equal(0)
+
     expect(names()).to.have.members(['a', 'b', 'debian-13'])
     expect(server.files()).to.deep.equal([])
   }).timeout(180_000)
@@ -227,6 +234,7 @@ describe('building a template with the guest agent', () => {
       const description = withOrigin('', 9000, {...origin, unfinished})
       server.cluster.simulator.world.store.of('guests').update(9000, {config: {...config, description}})
     }
+
     expireAt(Number.MAX_SAFE_INTEGER)
     expect((await server.run('template build debian-13')).json().error.message).to.contain('another command')
     expect((await server.run(`${CREATE} --timeout 100ms`)).exitCode).to.equal(124)

@@ -74,6 +74,7 @@ describe('template refresh', () => {
       if (method !== 'GET' && /\/qemu\/\d+(\/config)?$/.test(path)) renames.push(`${method} ${path.split('/')[4]}`)
       return undefined
     }
+
     const done = await refresh()
     cluster.intercept = undefined
     expect(done.exitCode, done.stdout).to.equal(0)

@@ -19,6 +19,7 @@ function useOtherContext(cluster: TestCluster, onOutput: (argv: readonly string[
     const file = path.join(options!.configDir!, 'config.yaml')
     if (!/^contexts:/m.test(fs.readFileSync(file, 'utf8'))) fs.appendFileSync(file, config)
     if (!fs.readFileSync(file, 'utf8').includes(config) || argv.includes('--help')) return run(argv, options)
+
     const running = run(['-c', 'attic', ...argv], {...options, env: {...options?.env, HOMELAB_ENDPOINTS: ''}})
     void running.then(({stderr, stdout}) => onOutput(argv, `${stdout}\n${stderr}`))
     return running

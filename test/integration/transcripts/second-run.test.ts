@@ -54,6 +54,7 @@ function repeatableLines(file: string, scene: Scene, commands: readonly KnownCom
     const [typed = ''] = part.split('\n')
     if (/^[@!] /.test(typed)) script.push(typed)
     if (!isCommand(typed)) continue
+
     const command = parseCommandLine(typed.split(' ').slice(1), commands)?.command.replace(/^proxmox /, '') ?? ''
     const hasWrites = /^(POST|PUT|DELETE|ssh) |"changed":true/m.test(part)
     const hasFailed = /^exit \d+$/m.test(part)
@@ -66,6 +67,7 @@ function repeatableLines(file: string, scene: Scene, commands: readonly KnownCom
     if (hasEffect || followsFault || isReferenced || typed.includes(' > ')) {
       script.push(typed.replace(/ --jq [\w.]+$/, ''))
     }
+
     const isComplete = hasEffect && !hasFailed && !/ (--no-wait|>>>)/.test(typed)
     if (isComplete && !isException(typed.replace('$ homelab proxmox ', ''))) {
       lines.push({command, file, scene, script: [...script], hasWrites, followsFault})
@@ -114,8 +116,10 @@ async function repeatLines(cluster: TestCluster, scene: Scene, lines: readonly L
   await playScene(cluster, {...scene, text: longest.join('\n')}, async (argv, run) => {
     const first = await run()
     if (!positions.has(++position)) return first
+
     const label = `"${argv.join(' ')}" in the scene "${scene.title}"`
     if (first.exitCode !== 0) problems.push(`${label} failed the first time: ${first.stderr}`)
+
     // Lets the late effects of the first run happen, such as a shutdown through the agent.
     await cluster.simulator.advance(60)
     const before = recordsOf(cluster)

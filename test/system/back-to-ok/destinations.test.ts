@@ -47,6 +47,7 @@ describeAsRoot('the way back to ok: disks and repositories', () => {
   afterEach(async () => {
     await server?.stop()
     for (const folder of mountPoints.splice(0)) execFileSync('umount', [folder])
+
     site.remove()
   })
 

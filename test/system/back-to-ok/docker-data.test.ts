@@ -89,6 +89,7 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
   /** Loses 20 photos, which are less than half of the service. */
   async function loseAnonymousVolume(): Promise<void> {
     for (let index = 0; index < 30; index++) site.write(`photos/notes/${index}`, 'note')
+
     replaceAnonymousVolume()
     addPhotos()
     await succeed(site, 'autopilot', 'backup', 'run')

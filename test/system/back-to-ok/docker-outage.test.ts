@@ -41,6 +41,7 @@ describeAsRoot('outages of Docker', function () {
   })
   afterEach(async () => {
     if (fs.existsSync(docker.at('hidden'))) reconnect()
+
     await docker.stop()
     site.remove()
   })

@@ -38,6 +38,7 @@ for (const destination of ['archives', 'restic']) {
     beforeEach(() => {
       site = new FolderSite()
       if (destination === 'restic') putQuickRepository(site.at('main'))
+
       configure()
       PHOTOS.forEach(writeOldFile)
     })
@@ -60,6 +61,7 @@ for (const destination of ['archives', 'restic']) {
       async cause() {
         await backUpAround(() => PHOTOS.forEach(remove))
         for (const name of PHOTOS) site.write(name, randomBytes(3000))
+
         await backUpAround(() => PHOTOS.forEach(remove))
         expect((await statusOf(site)).findings).to.have.length(2)
       },

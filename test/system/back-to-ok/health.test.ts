@@ -78,6 +78,7 @@ describeAsRoot('the way back to ok: stopped containers', () => {
       await autopilot('check')
       docker.run('docker', 'start', 'app')
       if (isSeen) await autopilot('check')
+
       docker.run('docker', 'kill', 'app')
       expect((await check()).exitCode).to.equal(10)
       expect(await statusOf(site)).to.include({state: 'problem', health: 'down'})

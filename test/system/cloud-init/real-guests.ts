@@ -134,6 +134,7 @@ export class RealGuests {
     const disk = this.diskOf(vmid)
     if (!fs.existsSync(disk)) execFileSync('cp', [this.sourceDisk, disk])
     if (this.restrictsAgents) this.restrictAgent(disk)
+
     const cdrom = path.join(this.folder, 'cdrom.iso')
     await fs.promises.writeFile(cdrom, this.cdromOf(guest))
     const mac = parseNet(String(guest.config['net0'])).mac!
@@ -141,6 +142,7 @@ export class RealGuests {
     const machine = new Machine(hardware)
     this.machine = machine
     if (!this.expectsReboot) return
+
     this.expectsReboot = false
     void machine.exited.then(() => {
       if (this.machine === machine) this.machine = new Machine(hardware)
@@ -155,6 +157,7 @@ export class RealGuests {
     }
 
     if (!options.includes(`vm-${guest.vmid}-cloudinit`)) throw new Error(`VM ${guest.vmid} has no cloud-init drive`)
+
     const {world} = this.cluster.simulator
     return isoImage('cidata', {
       'meta-data': dump(world, guest, 'meta'),

@@ -80,6 +80,7 @@ describe('backups of ESXi VMs', () => {
       },
     })
     for (const slot of vm.slots) vm.write(slot, 1, slot)
+
     const {leftOut} = await lab.backUp()
     expect(leftOut.map(({name}: {name: string}) => name)).to.deep.equal(['scsi0:3', 'scsi0:4'])
     expect(JSON.stringify(leftOut)).to.match(/independent disk.*raw device mapping/)
@@ -118,6 +119,7 @@ describe('backups of ESXi VMs', () => {
       if (++downloads === 3) await lab.proxy.sdk.expireSessions()
       return {cutAfterBytes: 30_001}
     }
+
     await lab.backUp()
     expect(downloads).to.be.above(8)
     expect(lab.pauses).to.include(500)
@@ -130,8 +132,10 @@ describe('backups of ESXi VMs', () => {
     let hasDownloaded = false
     lab.proxy.intercept = async (request) => {
       if (hasDownloaded) await lab.proxy.sdk.expireSessions()
+
       hasDownloaded = isDownload(request)
     }
+
     expect(await lab.backUp()).not.to.have.property('warnings')
     expect(await lab.host.snapshotNames(vm)).to.deep.equal([])
   })
@@ -142,6 +146,7 @@ describe('backups of ESXi VMs', () => {
       if (isDownload(request)) return request.range === undefined ? {cutAfterBytes: 30_000} : 'ignore-range'
       return undefined
     }
+
     expect(await lab.fails('backup run web', 3)).to.contain('esx1 cannot resume it')
     const {dataFile} = vm.disk()
     lab.proxy.intercept = (request) => void (isDownload(request) && fs.truncateSync(dataFile, 2 ** 17))
@@ -171,9 +176,11 @@ describe('backups of ESXi VMs', () => {
     vm.write('saved')
     lab.proxy.intercept = async (request) => {
       if (!isDownload(request)) return
+
       await lab.host.setPower(vm, true)
       vm.write('newer')
     }
+
     await lab.backUp()
     expect(new DiskLayer(`${await restoredFolder()}/scsi0-0.vmdk`).read(1).toString()).to.match(/^saved/)
   })

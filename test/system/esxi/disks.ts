@@ -74,6 +74,7 @@ export class DiskLayer {
     for (const [index, value] of [1, 3, this.sectors, 1, DIRECTORY_SECTOR, tables, header.length / SECTOR].entries()) {
       header.writeUInt32LE(value, 4 + 4 * index)
     }
+
     fs.writeFileSync(nameOf('-delta'), header)
     return DiskLayer.#describe(nameOf(''), [
       `parentCID=${this.cid}`,
@@ -88,9 +89,11 @@ export class DiskLayer {
     const isBase = this.parent === undefined
     const fd = fs.openSync(this.dataFile, 'r+')
     if (isBase) fs.writeSync(fd, data, 0, data.length, firstSector * SECTOR)
+
     for (let index = 0; !isBase && index * SECTOR < data.length; index++) {
       fs.writeSync(fd, data, index * SECTOR, SECTOR, locate(fd, firstSector + index, true) * SECTOR)
     }
+
     fs.closeSync(fd)
     this.set('CID', newCid())
   }
@@ -145,6 +148,7 @@ function locate(fd: number, sector: number, mayAllocate: boolean): number {
 
     return entry.readUInt32LE()
   }
+
   const table = follow(DIRECTORY_SECTOR * SECTOR + 4 * Math.floor(sector / TABLE_ENTRIES), 4 * TABLE_ENTRIES)
   return table === 0 ? 0 : follow(table * SECTOR + 4 * (sector % TABLE_ENTRIES), SECTOR)
 }

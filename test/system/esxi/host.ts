@@ -76,6 +76,7 @@ export class HostVm {
     const slots = this.slots.filter((slot) => settings[`${slot}.mode`] === undefined)
     const disks = new Map(slots.map((slot) => [slot, this.disk(slot)]))
     for (const [slot, layer] of disks) this.useDisk(slot, layer.createChild())
+
     this.snapshots.push({id, name, disks})
   }
 
@@ -87,9 +88,12 @@ export class HostVm {
       const childrenOf = ({file}: DiskLayer) => used.filter(({parent}) => parent?.file === file)
       const [child, ...others] = childrenOf(frozen)
       if (child === undefined || others.some(({file}) => file !== child.file)) continue
+
       for (const above of childrenOf(child)) above.set('parentFileNameHint', `"${path.basename(frozen.file)}"`)
+
       for (const {disks} of this.snapshots) if (disks.get(slot)!.file === child.file) disks.set(slot, frozen)
       if (this.disk(slot).file === child.file) this.useDisk(slot, frozen)
+
       child.mergeIntoParent()
     }
   }
@@ -188,6 +192,7 @@ export class HostModel {
     const stubs = [`${name}.nvram`, 'vmware.log'].map((stub) => path.join(path.dirname(file), stub))
     const missing = stubs.filter((stub) => !fs.existsSync(stub))
     for (const stub of missing) fs.writeFileSync(stub, '')
+
     const parameters = `<path>${escapeXml(vmx)}</path><name>${escapeXml(name)}</name><asTemplate>false</asTemplate><pool type="ResourcePool">ha-root-pool</pool>`
     const id = await simulator.resultOf(await simulator.call('RegisterVM_Task', 'Folder', 'ha-folder-vm', parameters))
     for (const stub of missing) if (stub.endsWith('.nvram')) fs.rmSync(stub)
@@ -233,6 +238,7 @@ export class HostModel {
   /** Deletes all VMs and files. */
   async clear(): Promise<void> {
     for (const vm of this.vms.values()) await this.delete(vm)
+
     for (const root of this.simulator.datastores.values()) {
       for (const name of fs.readdirSync(root)) fs.rmSync(path.join(root, name), {recursive: true})
     }

@@ -55,6 +55,7 @@ describe('interrupted backups of ESXi VMs', () => {
     lab.proxy.intercept = ({method, subject}) => {
       if (method === 'GET' && subject.endsWith('-flat.vmdk')) command.signal('SIGINT')
     }
+
     expect((await command).exitCode).to.equal(130)
     expect([vm.snapshots, lab.archives, [...lab.proxy.sdk.sessions]]).to.deep.equal([[], [], []])
   })

@@ -60,6 +60,7 @@ export class EsxiLab {
       this.pauses.push(milliseconds)
       return systemClock.sleep(1, signal)
     }
+
     const argv = ['autopilot', ...(typeof line === 'string' ? line.split(' ') : line), '--json']
     return runCommand(argv, {configDir: this.folder.path, env: {HOME: this.folder.path}, runtime: {sleep, ...runtime}})
   }

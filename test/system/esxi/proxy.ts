@@ -47,6 +47,7 @@ export class EsxiProxy {
     server.on('request', (request, response) => {
       this.#serve(request, response).catch((error: NodeJS.ErrnoException) => {
         if (!/^(?:ECONNRESET|EPIPE|ERR_STREAM_)/.test(error.code ?? '')) this.#errors.push(error)
+
         response.destroy()
       })
     })
@@ -69,6 +70,7 @@ export class EsxiProxy {
     let isCutOff = false
     this.intercept = (request) => {
       if (isCutOff) return 'drop'
+
       isCutOff = isLast(request)
       return isCutOff ? 'lose-answer' : undefined
     }
@@ -101,6 +103,7 @@ export class EsxiProxy {
     const mishap = (await this.intercept?.(seen)) ?? undefined
     if (mishap === 'drop') return void response.destroy()
     if (mishap === 'busy') return void response.writeHead(503).end()
+
     const cookie = request.headers.cookie ?? ''
     if (isSoap) {
       const reply = await this.sdk.answer(method, subject, cookie)
@@ -128,6 +131,7 @@ export class EsxiProxy {
     const {method, url} = request
     const headers = {...request.headers}
     if (mishap === 'ignore-range') delete headers.range
+
     const limit = typeof mishap === 'object' ? mishap.cutAfterBytes : Infinity
     const upstream = http.request({host: '127.0.0.1', port: this.simulator.port, method, path: url, headers})
     const [[answer]] = (await Promise.all([
@@ -135,8 +139,10 @@ export class EsxiProxy {
       pipeline(upTo(request, method === 'PUT' ? limit : Infinity), upstream),
     ])) as [[http.IncomingMessage], void]
     if (mishap === 'lose-answer') return void [answer.destroy(), response.destroy()]
+
     response.writeHead(answer.statusCode!, answer.headers)
     for await (const chunk of upTo(answer, limit)) await new Promise((resolve) => response.write(chunk, resolve))
+
     response.end()
   }
 }
@@ -156,6 +162,7 @@ async function storeSparse(chunks: AsyncIterable<Buffer>, file: string): Promise
   let position = 0
   for await (const chunk of chunks) {
     if (!chunk.equals(ZEROS.subarray(0, chunk.length))) fs.writeSync(fd, chunk, 0, chunk.length, position)
+
     position += chunk.length
   }
 

@@ -55,6 +55,7 @@ describe('restores of ESXi VMs', () => {
     for (const key of ['ethernet0.address', 'serial0.filename', 'vc.uuid']) {
       expect(restored.settings[key], key).to.equal(vm.settings[key])
     }
+
     expect(stdout).not.to.contain('were not restored')
     await lab.backUp()
   })
@@ -146,6 +147,7 @@ describe('restores of ESXi VMs', () => {
     lab.proxy.intercept = ({method}) => {
       if (method === 'PowerOnVM_Task') started.push(...Object.keys([...lab.host.vms.values()].at(-1)!.settings))
     }
+
     const [result] = (await lab.run('restore-test web')).json().results
     expect(result.checks).to.deep.equal(['VMware Tools are running'])
     expect(started).to.include('scsi0:0.filename')

@@ -43,6 +43,7 @@ export class Sdk {
     for (const cookie of this.sessions) {
       await this.host.simulator.call('Logout', 'SessionManager', 'ha-sessionmgr', '', cookie)
     }
+
     this.sessions.clear()
   }
 
@@ -53,8 +54,10 @@ export class Sdk {
     if (this.sessions.has(cookie)) {
       if (conditions.hasFreeLicense && !READS.test(method)) return faultReply('RestrictedVersion')
       if (method === 'ShutdownGuest' && vm?.hasTools === false) return faultReply('ToolsUnavailable')
+
       const task = this.#tasks.get(elements(body, 'obj')[0] ?? '')
       if (task !== undefined) return this.#poll(task, elements(body, 'obj')[0]!)
+
       const run = this.#ownTask(method, body, vm)
       if (run !== undefined) return this.#start(method, vm, run)
     }
@@ -76,6 +79,7 @@ export class Sdk {
     if (method === 'UnregisterVM') this.host.vms.delete(id)
     if (method === 'RemoveSnapshot_Task') vm.thaw(id)
     if (method !== 'RevertToSnapshot_Task') return
+
     // A snapshot without memory leaves the VM off.
     await this.host.setPower(vm, false)
     vm.revert(id)
@@ -97,17 +101,20 @@ export class Sdk {
     if (method === 'RegisterVM_Task') {
       return async () => result('VirtualMachine', (await host.register(value('path'), value('name'))).id)
     }
+
     if (method === 'CopyVirtualDisk_Task') {
       if (value('diskType') !== 'thin') return failing('InvalidArgument')
       return () => host.copyDisk(value('sourceName'), value('destName')).then(() => '', failing('FileFault'))
     }
 
     if (vm === undefined) return undefined
+
     const {settings} = vm
     const hasMoved = !vm.file.includes(`/${settings['uuid.location']}/`)
     if (method === 'PowerOnVM_Task' && hasMoved && settings['uuid.action'] === undefined) {
       return failing('QuestionPending')
     }
+
     if (method !== 'CreateSnapshot_Task') return undefined
     if (vm.isRunning && settings['pcipassthru0.present'] === 'TRUE') return failing('SnapshotIncompatibleDeviceInVm')
     if (value('quiesce') === 'true' && conditions.failsToQuiesce) return failing('FilesystemQuiesceFault')
@@ -124,6 +131,7 @@ export class Sdk {
     }
     this.#tasks.set(id, task)
     if (task.pollsLeft === 0) await finish(task)
+
     const value = `<returnval type="Task">${id}</returnval>`
     return {status: 200, body: envelope(`<${method}Response xmlns="urn:vim25">${value}</${method}Response>`)}
   }
@@ -140,11 +148,13 @@ export class Sdk {
   #correct(object: string, request: string): string {
     const {conditions, host} = this
     if (object.includes('NotAuthenticated')) return object
+
     const [id = ''] = elements(object, 'obj')
     const vm = this.#owner(id)
     let xml = object
     const replace = (name: string, replacement: string): void => {
       if (!elements(request, 'pathSet').includes(name)) return
+
       const present = new RegExp(`<propSet><name>${name}</name>.*?</propSet>`, 's')
       xml = xml.replace(present, '').replace('</objects>', `${replacement}</objects>`)
     }
@@ -157,6 +167,7 @@ export class Sdk {
     xml = xml.replace(/<url>[^<]*(LocalDS_\d)[^<]*/, '<url>/vmfs/volumes/uuid-$1')
     xml = xml.replace(/<freeSpace>[^<]*/, `<freeSpace>${conditions.freeBytes ?? 2 ** 40}`)
     if (vm === undefined) return xml
+
     const frozen = vm.snapshots.find((snapshot) => snapshot.id === id)?.disks
     for (const slot of vm.slots) {
       const {file} = frozen?.get(slot) ?? vm.disk(slot)
@@ -179,9 +190,11 @@ export class Sdk {
         property('runtime', 'VirtualMachineRuntimeInfo', '<consolidationNeeded>true</consolidationNeeded>'),
       )
     }
+
     if (conditions.hidesDevices) replace('config.hardware.device', '')
     if (vm.isInvalid) {
       for (const name of ['config.uuid', 'config.files.vmPathName']) replace(name, '')
+
       replace('runtime.connectionState', property('runtime.connectionState', 'xsd:string', 'invalid'))
     }
 

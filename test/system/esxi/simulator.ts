@@ -64,6 +64,7 @@ export class Simulator {
     for (const entry of fs.readdirSync(folder)) {
       simulator.datastores.set(/LocalDS_\d/.exec(entry)![0], path.join(folder, entry))
     }
+
     return simulator
   }
 

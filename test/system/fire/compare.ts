@@ -26,6 +26,7 @@ function byName(answers: Answers): Answers {
     }
 
     if (!path.endsWith('/network')) return [path, answer]
+
     const bridges = (answer as Row[]).filter(({type}) => type === 'bridge')
     const portable = (row: Row) => Object.fromEntries(Object.entries(row).filter(([key]) => !OWN_VALUES.test(key)))
     return [path, Object.fromEntries(bridges.map((row) => [row['iface'], portable(row)]))]

@@ -37,8 +37,10 @@ export async function recover(lab: FireLab, plan?: KillPlan): Promise<Recovery> 
 
   function observe(event: string, isMilestone: boolean): void {
     if (isMilestone) reached.add(event)
+
     const [point] = points
     if (!isAlive || point === undefined || reached.size < point.milestone || point.delay-- > 0) return
+
     isAlive = false
     points.shift()
     kills.push(event)
@@ -47,8 +49,10 @@ export async function recover(lab: FireLab, plan?: KillPlan): Promise<Recovery> 
 
   site.onRequest = ({method, path}, arrived) => {
     for (const name of arrived) observe(`arrival of ${name}`, true)
+
     observe(`${method} ${path}`, method !== 'GET' && !path.startsWith('/simulator/'))
   }
+
   s3.onRequest = (method, key) => observe(`${method} ${key}`, key.startsWith('data/'))
   const format = '--format={{json .Action}} {{.Actor.ID}}'
   const events = spawn('docker', ['events', '--filter=type=container', format], {env: docker.environment})

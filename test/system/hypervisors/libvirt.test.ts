@@ -97,6 +97,7 @@ describeAsRoot('libvirt', () => {
         expect(host.diskOf(name)).to.equal(`${disk}.homelab`)
         host.write(name, state)
         if (state === 'shut off') host.virsh('destroy', name)
+
         await backUpWithoutFindings()
         expect([host.diskOf(name), host.read(name), host.virsh('domstate', name)]).to.deep.equal([disk, state, state])
         expect(fs.readdirSync(folder)).to.have.members(['a, b.qcow2', 'base.img'])
@@ -165,6 +166,7 @@ describeAsRoot('libvirt', () => {
       expect(limitations.map(({text}) => text).join()).to.contain('shared folder media is not in the backup')
 
       for (const file of [disk, path.join(folder, 'base.img')]) fs.rmSync(file)
+
       expect(host.read(`${name}-copy`)).to.equal('saved')
       const base = fs.statSync(path.join(folder, `${name}-copy/disk3.raw`))
       expect([base.size, base.blocks < 1024]).to.deep.equal([2 ** 23, true])
@@ -285,6 +287,7 @@ describeAsRoot('libvirt', () => {
       host.write(name, 'updated')
       host.virsh('destroy', name)
       for (const file of [nvram, tpm]) fs.writeFileSync(host.inside(file), 'updated')
+
       // The firmware would change both files as soon as it runs.
       fs.mkdirSync(lab.at('bin'))
       const paused = `for line; do :; done; exec ${host.at('bin/ssh')} "$(printf %s "$line" | sed 's/--force-boot/--paused/')"`

@@ -42,6 +42,7 @@ describe('the QEMU plugin', () => {
       await vms.write('web', 'later')
       expect(vms.snapshots('web')).to.deep.equal(['system.qcow2.overlay'])
       if (crashes) await vms.monitor('web', 'quit')
+
       vms.plugin({action: 'cleanup', guest: 'web'})
       expect(vms.snapshots('web')).to.deep.equal([])
       expect(vms.read('web')).to.equal('later')

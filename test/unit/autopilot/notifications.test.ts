@@ -34,6 +34,7 @@ async function parseStep(step: string): Promise<string[]> {
   const fileOf = (length: number): string => path.resolve('src/commands', `${words.slice(0, length).join('/')}.ts`)
   const length = [4, 3, 2, 1].find((count) => fs.existsSync(fileOf(count)))
   if (length === undefined) expect.fail(`not a command: ${step}`)
+
   const {args, baseFlags, flags, strict} = (await import(fileOf(length))).default as typeof Command
   await Parser.parse(words.slice(length), {args, flags: {...baseFlags, ...flags}, strict})
   return words
@@ -88,6 +89,7 @@ describe('alerts', () => {
     const severityOf = (check: string) =>
       doctorAlert({check, code: 'node-silent', severity: 'problem', subject: 'pve1', message: 'broken'}).severity
     for (const check of ['connection', 'ha', 'pools', 'smart']) expect(severityOf(check), check).to.equal('critical')
+
     for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services']) {
       expect(severityOf(check), check).to.equal('warning')
     }
@@ -223,6 +225,7 @@ describe('alerts', () => {
       lab.outbox.queue({...backupFailed('db', 'no answer'), outage: node.name})
       return (await lab.alerts()).join()
     }
+
     expect(await afterFailure()).not.to.contain('no answer')
     lab.clock.advance(DAY_MS)
     expect(await afterFailure()).to.equal('')
@@ -339,8 +342,10 @@ describe('alerts', () => {
     const names = ['db', 'git', 'nas']
     lab.configure({services: names.map((name) => ({...serviceNamed(name), restoreTest: {priority: 'normal'}}))})
     for (const name of names) Object.assign(lab.source(name), {sandbox: {}})
+
     lab.state.addRun('test', 'restore-test', ['db', 'nas'])
     for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
+
     lab.state.endStep('test', 'db', 'ok', {seconds: 1})
     lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})
     // A guest that has booted is not also listed as skipped.
@@ -361,6 +366,7 @@ describe('alerts', () => {
       const runs = lab.state.runs(10).filter(({kind}) => kind === 'restore-test')
       return runs.map(({id}) => lab.state.steps(id).map(({service}) => service))
     }
+
     lab.configure({services: [tested('db')], restoreTests: {...lab.settings.restoreTests, schedule: 'monthly'}})
     expect(plannedTests()).to.deep.equal([])
     await lab.night()

@@ -200,6 +200,7 @@ describe('updates', () => {
       state.startStep(run, 'shop')
       state.endStep(run, 'shop', 'unknown', progress)
     }
+
     const found = () => interruptedSteps(state, 'update', ['shop', 'other']).map(({run: id}) => id)
     begin('20260101-000000-aaaa', {phase: 'apply', updates: []})
     expect(found()).to.deep.equal(['20260101-000000-aaaa'])
@@ -211,11 +212,13 @@ describe('updates', () => {
     const find = (...found: readonly AvailableUpdate[]): void => {
       shop.available = async () => ok(found) as never
     }
+
     const start = async () => {
       clock.advance(86_400_000)
       const [first] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
       return first!.ok ? UPDATES.done(first!.value) : `${first!.error.kind}: ${first!.error.message}`
     }
+
     const kept = {name: 'lib', available: '2', state: 'kept back', reason: 'app would be removed'} as const
 
     it('a held-back update is reported once, and the service is not reported as up to date', async () => {

@@ -124,6 +124,7 @@ describe('completion in a shell', () => {
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-complete-'))
     for (const name of ['bin', 'dist']) fs.mkdirSync(path.join(root, name))
+
     fs.writeFileSync(path.join(root, 'dist/completion.json'), JSON.stringify(vocabulary))
     lists([{type: 'qemu', vmid: 100, name: 'web!', node: 'pve1', status: 'running'}])
   })

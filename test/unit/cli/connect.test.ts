@@ -35,6 +35,7 @@ describe('a second factor', () => {
       asked.push(question)
       return okAsync('1')
     }
+
     const ask = askSecondFactor({possible: true, text} as unknown as Prompt)
     await ask({attempt: 1, kinds: ['totp'], username: 'me@pam'})
     await ask({attempt: 2, kinds: ['totp', 'recovery'], username: 'me@pam'})

@@ -281,6 +281,7 @@ describe('untrusted text from servers and guests', () => {
       {stripAnsi: false},
     )
     for (const place of ['', 1, 2, 3, 4]) expect(shown.stderr).to.include(`${place}a\\x1b]0;T\\x07`)
+
     expect(shown.stderr).not.to.match(/\u001B\]0|\u009B|\u202E|\u200B/)
   })
 

@@ -97,6 +97,7 @@ describe('top', () => {
     ] as const) {
       state = withSample(state, at(ms, bytes))
     }
+
     expect(guestsIn(state)[0]?.netBytesPerSecond).to.equal(1000)
     // Nothing has moved for longer than that; a restarted guest counts from zero.
     expect(guestsIn(withSample(state, at(26_000, 10_000)))[0]?.netBytesPerSecond).to.equal(0)
@@ -187,6 +188,7 @@ describe('top', () => {
         const lines = topLines({...firstState(sample(0, many)), selected}, {columns, rows})
         expect(lines.length).to.be.at.most(rows)
         for (const line of lines) expect(line.length, line).to.be.at.most(columns)
+
         expect(lines.filter((line) => line.startsWith('> ')).join()).to.match(new RegExp(`^> +${selected} `))
       }
     }
@@ -216,6 +218,7 @@ describe('top', () => {
       expect(typist.shown.endsWith('\u001B[?25h\u001B[?1049l')).to.equal(true)
       return errand
     }
+
     expect(await see([' new ', ''], ['pve1 does not answer', 'q'])).to.equal(undefined)
     // A filter, then its first guest: keys can come together.
     expect(await see(['web', '/db\rs'])).to.deep.equal({id: 'proxmox:lxc:start', argv: ['2']})

@@ -6,6 +6,7 @@ watchProcess(argv)
 const error = new Error('the cat\nsat on the keyboard')
 setTimeout(() => {
   if (how === 'exception') throw error
+
   void Promise.reject(error)
 }, 1)
 setTimeout(() => console.log('it runs on'), 30_000)

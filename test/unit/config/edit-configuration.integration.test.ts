@@ -87,6 +87,7 @@ describe('changing the configuration', () => {
     for (const defaults of [{bridge: 'vmbr1', storage: 'nas'}, {bridge: 'vmbr2'}] as Record<string, string>[]) {
       ;(await saveNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
     }
+
     const {contexts} = (await loadConfiguration(environment))._unsafeUnwrap()
     expect(contexts.lab?.nodes).to.deep.equal({pve1: {bridge: 'vmbr2', storage: 'nas'}})
     expect(folder.read()).to.include('# in the cellar')

@@ -126,6 +126,7 @@ describe('which context is used', () => {
         'homelab config trust',
       )
     }
+
     expect(resolveContext({...configuration, unapproved}, {}, 'other')._unsafeUnwrapErr().kind).to.equal('not-found')
   })
 })

@@ -47,6 +47,7 @@ describe('names of backups', () => {
     ]) {
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
     }
+
     expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
     for (const bad of [
       '',

@@ -170,6 +170,7 @@ describe('doctor: nodes', () => {
       const time = new Date(noon + readAfterMs).toISOString()
       return {node, time, timezone: 'UTC', utcOffsetSeconds: 0, ...clockOffset(time, noon, noon + roundTripMs)}
     }
+
     const correct = [measured('pve1', 0, 20), measured('pve2', 7000, 7100), measured('pve3', 0, 40_000)]
     expect(clockFindings(correct)).to.deep.equal([])
     const found = clockFindings([...correct, measured('pve4', 60_000, 7000), measured('pve5', -9000, 20)])

@@ -24,6 +24,7 @@ describe('files on storages', () => {
       ['vztmpl', 'a.tar.zst'],
     ]
     for (const [content, name] of good) expect(storedName(content, name)._unsafeUnwrap()).to.equal(name)
+
     const bad: [FileContent, string, RegExp][] = [
       ['iso', 'a.iso.xz', /Unpack the file first/],
       ['iso', '.iso', /another name/],

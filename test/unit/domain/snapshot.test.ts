@@ -66,9 +66,11 @@ describe('names of snapshots', () => {
 
   it('snapshot names are validated as Proxmox VE does', () => {
     for (const name of ['a1', 'A_b-c', 'a'.repeat(40)]) expect(named(name).isOk(), name).to.equal(true)
+
     for (const name of ['', 'a', '1a', '-a', 'a b', 'a.b', 'ä1', 'a'.repeat(41), 'current', 'Pending']) {
       expect(named(name)._unsafeUnwrapErr().kind, name).to.equal('usage')
     }
+
     expect(named('vzdump').isOk()).to.equal(true)
     expect(named('vzdump', dns).isErr()).to.equal(true)
     expect(named('{host}')._unsafeUnwrapErr().hint).to.contain('{vmid}')

@@ -58,6 +58,7 @@ describe('tasks', () => {
     ]) {
       expect(parseUpid(bad), bad).to.equal(undefined)
     }
+
     for (const bad of ['', 'UPID:pve1', 'UPID:pve1:00000B39:000A4CE3:6B017633:qmclone:100:root@pam']) {
       expect(parseUpid(bad)).to.equal(undefined)
     }

@@ -317,6 +317,7 @@ describe('connection', () => {
         notify()
         return (answered: boolean) => void said.push(answered)
       }
+
       const reply = await connect(server.url, {}, {onSlowAnswer}).request('get', '/nodes')
       return {said, reply}
     }
@@ -339,6 +340,7 @@ describe('connection', () => {
       const server = await serve((_request, response) => answer(response, 200, {data: 1}))
       const connection = connect(server.url)
       for (let i = 0; i < 5; i++) await connection.request(i % 2 ? 'post' : 'get', '/version')
+
       expect(server.connections()).to.equal(1)
     })
 
@@ -366,6 +368,7 @@ describe('connection', () => {
         most = Math.max(most, ++busy)
         waiting.push(response)
         if (waiting.length < 3) return
+
         // The delay gives a fourth request the chance to arrive.
         for (const held of waiting.splice(0)) {
           setTimeout(() => {
@@ -417,6 +420,7 @@ describe('connection', () => {
       const busy = net.createServer((socket) => {
         const onward = net.connect(Number(new URL(server.url).port), '127.0.0.1')
         for (const each of [socket, onward]) each.on('error', () => {})
+
         onward.pipe(socket)
         setTimeout(() => socket.pipe(onward), 400)
       })
@@ -563,6 +567,7 @@ describe('connection', () => {
       const server = await serve((_request, response) => answer(response, 200, {data: 1}))
       const connection = connect(server.url, {}, {signal})
       for (let i = 0; i < 3; i++) await connection.request('get', '/version')
+
       expect(added).to.deep.equal([])
     })
   })
@@ -604,6 +609,7 @@ describe('connection', () => {
           expect(text).to.not.include(secret)
         }
       }
+
       expect(error.message).to.include('[redacted]')
     })
 

@@ -28,6 +28,7 @@ describe('encodePath', () => {
         const path = encodePath(`/storage/${text.replaceAll('/', '%2F')}/content`)
         const plain = text.replaceAll(/%2f/gi, '/')
         if (plain === '.' || plain === '..') return path === undefined
+
         const {pathname, search, hash} = new URL(`https://pve1:8006${path}`)
         const segments = pathname.split('/')
         return segments.length === 4 && decodeURIComponent(segments[2]!) === plain && search === '' && hash === ''

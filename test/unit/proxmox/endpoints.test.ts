@@ -125,6 +125,7 @@ describe('endpoints', () => {
     const second = await serve(firstCertificate)
     const connection = connect([dead.url, second.url])
     for (let i = 0; i < 3; i++) expect(await ask(connection)).to.equal(second.url)
+
     expect(dead.dialled()).to.equal(1)
 
     const next = connect([dead.url, second.url])
@@ -155,6 +156,7 @@ describe('endpoints', () => {
         .endpoints.list()
         .map(({url}) => url)
     }
+
     expect(order(now - 60_000)).to.deep.equal([second.url, first.url])
     for (const at of [now - 301_000, now + 60_000]) expect(order(at)).to.deep.equal([first.url, second.url])
   })
@@ -183,6 +185,7 @@ describe('endpoints', () => {
     const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
     expect(error.problem).to.have.property('kind', 'not-connected')
     for (const {url} of [first, second]) expect(error.message).to.include(`${url} refused the connection`)
+
     expect(memory.saves).to.equal(0)
   })
 
@@ -255,6 +258,7 @@ describe('endpoints', () => {
       const second = await serve(secondCertificate)
       const connection = connect([first.url, second.url])
       for (let i = 0; i < 3; i++) await ask(connection)
+
       expect(first.received.filter(({url}) => url === '/api2/json/nodes')).to.have.length(1)
       await first.close()
       expect(await ask(connection)).to.equal(second.url)
@@ -423,6 +427,7 @@ describe('endpoints', () => {
         answer(response, 200, {data: status('127.0.0.1')}),
       )
       for (let i = 0; i < 3; i++) await connect([first.url]).request('get', '/cluster/status')
+
       expect(first.received).to.have.length(3)
       expect(memory.saves).to.equal(1)
     })
@@ -443,6 +448,7 @@ describe('endpoints', () => {
         for (const path of ['/cluster/status', '/nodes']) {
           expect((await connection.request('get', path)).isOk()).to.equal(true)
         }
+
         expect(connection.endpoints.list()).to.have.length(1)
       }
     })

@@ -20,7 +20,9 @@ void connection.request(how === 'timeout' ? 'post' : 'get', '/version').then(asy
     ),
   )
   if (how === 'close') connection.close()
+
   // A destroyed socket is released in a later turn of the event loop.
   for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+
   for (const resource of process.getActiveResourcesInfo()) if (/Timeout|TCP|TLS/.test(resource)) console.log(resource)
 })

@@ -45,6 +45,7 @@ describe('HTTPS_PROXY', () => {
   afterEach(async () => {
     sinon.restore()
     for (const connection of open.splice(0)) connection.close()
+
     proxy.close()
     await server.close()
   })
@@ -91,6 +92,7 @@ describe('HTTPS_PROXY', () => {
     const connection = connect(pinned())
     open.push(resumeSession(await connection.session(), {}))
     for (const each of open) expect((await each.request('get', '/version'))._unsafeUnwrap().data).to.equal('hello')
+
     expect(proxy.targets).to.deep.equal(['pve.example.com:8006', 'pve.example.com:8006'])
     expect(server.received[0]!.headers).not.to.have.property('proxy-authorization')
   })
@@ -111,6 +113,7 @@ describe('HTTPS_PROXY', () => {
     const direct = connections.withArgs(sinon.match.has('port')).callsFake(unrouted)
     const dialer = new Dialer(TIMEOUT_MS, settings())
     for (const _ of [1, 2]) (await dialer.dial('https://pve.lan:8006', pinned())).destroy()
+
     expect([direct.callCount, proxy.targets.length]).to.deep.equal([1, 2])
   })
 

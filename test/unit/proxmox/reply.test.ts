@@ -56,6 +56,7 @@ describe('readReply', () => {
       const read = readReply({status, reason: '', body})
       return 'problem' in read ? read.problem.kind : undefined
     }
+
     for (const status of [413, 429, 502, 503, 504, 520, 530]) {
       for (const page of ['<html></html>', 'no available server', '', '{"message":"bad upstream"}']) {
         expect(kindOf(status, page), `${status} ${page}`).to.equal('proxy')

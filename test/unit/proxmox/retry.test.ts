@@ -41,6 +41,7 @@ describe('retryPause', () => {
   it('retries a write only if it never arrived', () => {
     for (const method of ['post', 'put', 'delete'] as const) {
       for (const problem of [refused, proxy(595)]) expect(again(problem, method)).to.equal(true)
+
       for (const problem of [lost, silent, proxy(596), proxy(599)]) expect(again(problem, method)).to.equal(false)
     }
   })
@@ -100,6 +101,7 @@ describe('retryPause', () => {
   it('repeats a write whose task did not start, five times', () => {
     for (const problem of unstarted) {
       for (const attempt of [1, 5]) expect(again(problem, 'post', attempt)).to.equal(true)
+
       expect(again(problem, 'post', 6)).to.equal(false)
       const facts = {
         repeatable: false,
@@ -154,9 +156,11 @@ describe('retryPause', () => {
   it('recognizes requests that lock a guest before their task starts', () => {
     const locking = ['/nodes/pve1/qemu', '/nodes/pve1/lxc', '/nodes/pve1/lxc/200/clone']
     for (const path of locking) expect(locksFirst('post', path), path).to.equal(true)
+
     for (const path of ['/nodes/pve1/qemu/100/clone', '/nodes/pve1/lxc/200/status/start', '/nodes/pve1/vzdump']) {
       expect(locksFirst('post', path), path).to.equal(false)
     }
+
     expect(locksFirst('get', '/nodes/pve1/qemu')).to.equal(false)
   })
 })

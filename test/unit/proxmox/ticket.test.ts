@@ -47,20 +47,24 @@ class Realm {
   private refusal({method, headers}: Received): string | undefined {
     const cookie = /^PVEAuthCookie=(.*)$/.exec(headers.cookie ?? '')?.[1]
     if (cookie === undefined) return 'No ticket'
+
     const ticket = decodeURIComponent(cookie)
     if (!this.valid.has(ticket)) return 'permission denied - invalid PVE ticket'
     if (method !== 'GET' && headers.csrfpreventiontoken !== `csrf of ${ticket}`) {
       return 'Permission denied - invalid csrf token'
     }
+
     return undefined
   }
 
   private login(login: Record<string, string>): Record<string, unknown> | undefined {
     if (login.username !== 'alice@pve') return undefined
+
     const challenge = login['tfa-challenge']
     if (challenge !== undefined) {
       return challenge.startsWith('PVE:!tfa!') && login.password === this.code ? this.ticket() : undefined
     }
+
     if (login.password !== PASSWORD && !this.valid.has(login.password ?? '')) return undefined
     // A ticket as the password needs no second factor.
     if (!this.challenge || login.password !== PASSWORD) return this.ticket()
@@ -114,6 +118,7 @@ describe('login with a password', () => {
 
   afterEach(async () => {
     for (const connection of open.splice(0)) connection.close()
+
     await server.close()
   })
 
@@ -185,6 +190,7 @@ describe('login with a password', () => {
     realm.valid.add = function () {
       return this
     }
+
     const error = (await connection.request('get', '/version'))._unsafeUnwrapErr()
     expect(error.problem).to.include({kind: 'status', status: 401})
     expect(realm.logins).to.have.length(2)
@@ -206,6 +212,7 @@ describe('login with a password', () => {
         requested.push(challenge)
         return Promise.resolve({kind: 'totp', code: ' 123 456\n'})
       }
+
       const connection = connect({otp})
       const results = await Promise.all([connection.request('get', '/version'), connection.request('get', '/version')])
       expect(results.every((result) => result.isOk())).to.equal(true)
@@ -229,6 +236,7 @@ describe('login with a password', () => {
         attempts.push(attempt)
         return Promise.resolve({kind: 'totp', code: `00000${attempt}`})
       }
+
       const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem).to.include({kind: 'second-factor', refused: true})
       expect(attempts).to.deep.equal([1, 2, 3])
@@ -246,6 +254,7 @@ describe('login with a password', () => {
         realm.drop = 1
         return Promise.resolve({kind: 'totp', code: '123456'})
       }
+
       const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
       expect(error.problem.kind).to.equal('lost')
       expect(realm.logins).to.have.length(2)
@@ -258,6 +267,7 @@ describe('login with a password', () => {
         requested++
         return Promise.resolve({kind: 'totp', code: '123456'})
       }
+
       const connection = connect({otp})
       await connection.request('get', '/version')
       clock.advance(1.5 * HOUR)

@@ -193,6 +193,7 @@ describe('upload', () => {
         await hungUp
         // The client notices the reset in a later turn of the event loop.
         for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)
+
         yield Buffer.alloc(MIB / 2)
       },
     }

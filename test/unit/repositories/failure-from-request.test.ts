@@ -539,6 +539,7 @@ describe('failureFromRequest', () => {
       }
 
       for (const status of [413, 429]) expect(translate(page(status)).kind).to.equal('unreachable')
+
       const {hint, message} = translate(page(413))
       expect(message).to.equal('Cannot clone VM 100: a reverse proxy answered 413 Sorry')
       expect(hint).to.contain('limits the size')

@@ -61,6 +61,7 @@ function pathsOf(node: ts.Expression): string[] {
   }
 
   if (ts.isIdentifier(node)) return valueOf(node)
+
   throw new Error(`Cannot tell the path of ${node.getText()}`)
 }
 

@@ -232,6 +232,7 @@ describe('formats', () => {
   for (const [format, {right, wrong}] of Object.entries(CASES)) {
     it(`${format}: accepts valid values, and explains invalid ones`, () => {
       for (const value of right) expect(problem(format, value), value).to.equal(undefined)
+
       for (const [value, text] of Object.entries(wrong)) expect(problem(format, value), value).to.equal(`${text}\n`)
     })
   }
@@ -255,15 +256,20 @@ describe('formats', () => {
         ) {
           unknown.add(node.format)
         }
+
         if (typeof node.format === 'object') Object.values(node.format).forEach((part) => visit(part))
         if (node.items !== undefined) visit(node.items)
+
         for (const child of [...Object.values(node.properties ?? {}), ...(node.oneOf ?? []), ...(node.allOf ?? [])]) {
           visit(child)
         }
       }
+
       for (const {parameters} of schema.methods()) visit(parameters)
+
       for (const format of Object.values(schema.formats)) Object.values(format).forEach((part) => visit(part))
     }
+
     expect([...unknown]).to.deep.equal([])
   })
 })

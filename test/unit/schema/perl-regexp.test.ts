@@ -37,15 +37,19 @@ describe('schemaPattern', () => {
     let count = 0
     const visit = (node: unknown): void => {
       if (typeof node !== 'object' || node === null) return
+
       for (const [key, value] of Object.entries(node)) {
         if (key === 'pattern' && typeof value === 'string') {
           count++
           expect(() => schemaPattern(value), value).not.to.throw()
         }
+
         visit(value)
       }
     }
+
     for (const version of PVE_VERSIONS) for (const {parameters} of loadSchema(version).methods()) visit(parameters)
+
     expect(count).to.be.greaterThan(500)
   })
 })

@@ -15,6 +15,7 @@ describe('loadSchema', () => {
         const match = schema.match(method.method, path)
         expect(match?.method, method.template).to.equal(method)
         for (const [name, value] of Object.entries(match?.pathParams ?? {})) expect(value).to.equal(`value-of-${name}`)
+
         expect(schema.find(method.method, method.template)).to.equal(method)
       }
     })
@@ -22,6 +23,7 @@ describe('loadSchema', () => {
     it(`declares every placeholder of ${version} as a parameter`, () => {
       for (const method of loadSchema(version).methods()) {
         if (method.parameters.properties === undefined) continue
+
         for (const [, name] of method.template.matchAll(/\{([^}]+)\}/g)) {
           expect(method.parameters.properties, `${method.method} ${method.template}`).to.have.property(name!)
         }
@@ -81,6 +83,7 @@ describe('MethodSchema', () => {
       runs++
       return {template: method.template}
     }
+
     const version = schema.find('GET', '/version')!
     expect(version.derived(derive)).to.equal(version.derived(derive))
     expect(version.derived(derive).template).to.equal('/version')

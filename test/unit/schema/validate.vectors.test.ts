@@ -11,10 +11,12 @@ function decode(text: string): Record<string, string | string[]> {
   const values: Record<string, string | string[]> = {}
   for (const pair of text.split(/[&;]/)) {
     if (pair === '') continue
+
     const [name = '', value = ''] = pair.split('=').map((part) => decodeURIComponent(part.replaceAll('+', ' ')))
     const known = values[name]
     values[name] = known === undefined ? value : [...(Array.isArray(known) ? known : [known]), value]
   }
+
   return values
 }
 
@@ -25,8 +27,10 @@ function verdict({method, path, form, params}: Vector): 501 | 200 | Record<strin
   const [pathPart = '', query = ''] = path.split('?')
   const match = schema.match(method, decodeURIComponent(pathPart))
   if (match === undefined) return 501
+
   const merged = mergeParameters(match.pathParams, {...params, ...decode(form ?? ''), ...decode(query)})
   if (!merged.ok) return merged.errors
+
   const result = validateParameters(match.method, merged.raw)
   return result.ok ? 200 : {...result.errors}
 }

@@ -122,10 +122,12 @@ describe('the steps of a backup test', () => {
         signal.addEventListener('abort', () => endTask(failure('interrupted', 'interrupted')))
         return ResultAsync.fromSafePromise(task).andThen((failed) => err(failed))
       }
+
       async function watch() {
         if (damage) endTask(damage)
         return {evidence: ok('guest agent answers'), consoleText: ''}
       }
+
       const testGuests = {
         addInitOptions: () => okAsync(),
         isolate: () => okAsync({removed: [], warnings: []}),
@@ -139,6 +141,7 @@ describe('the steps of a backup test', () => {
       const trial = new Trial(pve, testGuests as never, plan as never, {type: 'qemu'} as never, options)
       return [(await trial.run()).result, trial.observed.restore]
     }
+
     expect(await runLive()).to.deep.equal(['booted', 'live'])
     expect(await runLive(taskFailure('wrong checksum'))).to.deep.equal(['failed', 'live'])
   })

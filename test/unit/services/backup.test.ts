@@ -162,6 +162,7 @@ describe("detecting a backup's result", () => {
       )
       if (typeof result === 'string') expect(made).to.equal(result)
       else expect(made).to.include({volume: volume(result).volume, vmid: 101, storage: 'nas'})
+
       expect(typeof made === 'object' && made.warnings !== undefined).to.equal(warned === true)
       expect(backups.list.callCount).to.equal(polls)
       expect(clock.slept).to.have.length(Math.max(0, polls - 1))

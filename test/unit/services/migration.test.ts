@@ -43,13 +43,16 @@ describe('a drain with concurrent changes', () => {
     let met = false
     const onStep = ({fraction}: {fraction?: number}) => {
       if (!met && fraction !== undefined) afterFirstMove()
+
       met ||= fraction !== undefined
     }
+
     return (await plan.apply({...NO_HURRY, onStep})).match(
       ({empty, left, moved, shutDown}) => ({empty, left: left.length, moved: moved.length, shutDown: shutDown.length}),
       ({kind}) => kind,
     )
   }
+
   const home = async (lab: DrainLab) => {
     const {returns} = lab.process(new Mortal(0, false))
     const plan = (await returns.plan('n1', 1, NO_HURRY))._unsafeUnwrap()
@@ -63,6 +66,7 @@ describe('a drain with concurrent changes', () => {
       ({kind}) => kind,
     )
   }
+
   const lab = (...guests: LabGuest[]) => new DrainLab(NODES, guests, () => 0.5)
 
   it('a drain is not complete while a newly arrived guest runs on the node', async () => {
@@ -98,6 +102,7 @@ describe('a drain with concurrent changes', () => {
     const world = lab(guest(100), guest(101, {type: 'lxc'}))
     await drain(world)
     for (const stored of world.guests.values()) stored.status = 'stopped'
+
     expect(await home(world)).to.include({complete: true, moved: 2, started: 0})
     expect(world.state()).to.deep.equal({100: 'n1 stopped', 101: 'n1 stopped'})
   })
@@ -127,6 +132,7 @@ function storeOf() {
     read: () => ok(store.saved),
     write(next) {
       if (store.writes-- <= 0) return err(full)
+
       store.saved = next
       return ok(undefined)
     },
@@ -150,6 +156,7 @@ describe('the journal of a drain', () => {
       expect(keeper.remove()._unsafeUnwrapErr().kind).to.equal('conflict')
       expect([keeper.journal.phase, store.removed, store.saved]).to.deep.equal(['drained', false, other])
     }
+
     store.saved = journal
     expect([keeper.remove().isOk(), store.removed]).to.deep.equal([true, true])
   })
@@ -242,6 +249,7 @@ describe('waiting until guests have settled', () => {
     it(`${waits ? 'waits' : 'goes on'} when ${title}`, async () => {
       const {clock, tasks, watch} = world(options as never)
       if (task !== undefined) tasks.recent.callsFake(() => okAsync([task]))
+
       const settled = await watch.settled(new Set([100]), {deadline: 5000})
       expect(settled.isErr() ? settled.error.kind : undefined).to.equal(waits ? 'timeout' : undefined)
       expect(clock.slept).to.have.length(waits ? 3 : 0)
@@ -273,6 +281,7 @@ describe('what a failed move means', () => {
     it(title, async () => {
       const {guestList, watch} = world(options as never)
       if ('status' in options) guestList.status.callsFake(() => okAsync(options.status))
+
       const judged = await watch.classifyFailure(error, vm, ran)
       expect([judged.failure.kind, judged.node]).to.deep.equal([kind, node])
     })
@@ -320,6 +329,7 @@ describe('a move with a journal', () => {
       store,
     }
   }
+
   const onTarget = {node: 'n2'}
   const refused = failure('refused', 'no')
   for (const [title, guests, moved, more, result, sent, state] of [

@@ -115,6 +115,7 @@ describe('a console session', () => {
       seen.listening++
       return () => void seen.listening--
     }
+
     const streams: ConsoleStreams = {
       begin() {
         seen.open++
@@ -124,6 +125,7 @@ describe('a console session', () => {
         void (async () => {
           for (const piece of typed) await take(piece === undefined ? undefined : Buffer.from(piece))
         })()
+
         return listen()
       },
       write: async (bytes) => void (seen.shown += Buffer.from(bytes).toString()),
@@ -195,6 +197,7 @@ describe('files in VMs', () => {
     agent.readFile.callsFake(() => okAsync({bytes: Buffer.from('text'), truncated: false}))
     return {agent, files: pve.service(GuestFileService), scripts}
   }
+
   const NO_HURRY = {deadline: 1e9}
 
   it('small files are written at once, and large ones in chunks to a temporary file', async () => {

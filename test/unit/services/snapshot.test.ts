@@ -60,6 +60,7 @@ function setUp({exitStatus = 'OK', lists, lock, parents = [], sent}: Course) {
   for (const change of [snapshots.create, snapshots.delete, snapshots.rollback]) {
     change.callsFake(() => (sent === undefined ? okAsync(UPID) : errAsync(sent)))
   }
+
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
   return pve
 }
@@ -199,6 +200,7 @@ describe('snapshots', () => {
       for (let call = 1; call <= times; call++) {
         status.onCall(call).returns(errAsync(failure('unreachable', 'timed out')))
       }
+
       const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', true)
       const done = await plan.asyncAndThen((planned) => planned.apply({deadline: 60_000}))
       return done.match(

@@ -149,6 +149,7 @@ describe('simulator authentication', () => {
       authenticate(world, {...none, ...credentials}, needsCsrf)
     } catch (error) {
       if (error instanceof AuthenticationError) return error.message
+
       throw error
     }
 

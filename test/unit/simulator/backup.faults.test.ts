@@ -46,6 +46,7 @@ describe('simulated backups that go wrong', () => {
     for (const pool of ['lab', 'gone']) {
       api.world.store.of('backupJobs').put(pool, {id: pool, pool, schedule: '*:*', storage: 'nas'})
     }
+
     startBackupScheduler(api.world)
     await api.world.clock.advance(60)
     const tasks = [...api.world.store.of('tasks').values()]

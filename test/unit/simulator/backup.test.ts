@@ -166,6 +166,7 @@ describe('simulated backups', () => {
         for (let count = 0; count < 13; count++) {
           upids.push(await api.call('POST', '/nodes/pve1/vzdump', {vmid: 100, storage: 'local'}))
         }
+
         await Promise.all(upids.map((upid) => api.world.tasks.ended(upid)))
         expect(upids.map((upid) => api.world.tasks.get(upid)?.status)).to.deep.equal(Array(13).fill('OK'))
         expect(warnings).to.deep.equal([])

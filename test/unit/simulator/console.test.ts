@@ -49,6 +49,7 @@ class Viewer {
     return new Promise((resolve) => {
       const listener = (): void => {
         if (!isSo()) return
+
         this.#waiting.delete(listener)
         resolve()
       }

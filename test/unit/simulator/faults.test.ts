@@ -76,6 +76,7 @@ describe('simulator faults', () => {
     const {faults} = start()
     await faults.add({kind: 'fail', times: 'always'})
     for (let i = 0; i < 5; i++) expect(faults.interrupt(get('/version'))?.answer?.status).to.equal(500)
+
     expect((await faults.clear('f1')).map(({id}) => id)).to.deep.equal(['f1'])
     expect(faults.interrupt(get('/version'))).to.equal(undefined)
     expect(await refusal(faults.clear('f1'))).to.equal('not-found')

@@ -82,6 +82,7 @@ for (const version of ['8.4', '9.2'] as const) {
       const path = '/cluster/firewall/ipset/home'
       await api.call('POST', '/cluster/firewall/ipset', {name: 'home'})
       for (const cidr of ['10.1.0.5/24', 'fd00:1::5/64']) await api.call('POST', path, {cidr})
+
       expect((await get(path)).map(({cidr}: Answer) => cidr)).to.have.members(['10.1.0.0/24', 'fd00:1::/64'])
     })
 

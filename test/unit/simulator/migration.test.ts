@@ -65,6 +65,7 @@ describe('moving guests in a cluster of three', () => {
       for (const option of [{force: 1}, {migration_type: 'insecure'}]) {
         expect(await migrate({target: 'n2', ...option})).to.match(/400 .*: Only root may use this option\./)
       }
+
       expect(await migrate({target: 'n2'}, 'viewer@pve!ro')).to.equal(
         '403 Permission check failed (/vms/100, VM.Migrate)',
       )
@@ -197,6 +198,7 @@ describe('moving guests in a cluster of three', () => {
       await start()
       const done = migrate({target: 'n2', online: 1, 'with-local-disks': 1})
       for (let turn = 0; turn < 60; turn++) await new Promise(setImmediate)
+
       const listed = await cluster.call('GET /cluster/resources', {type: 'vm'})
       expect(listed[0].lock).to.equal('migrate')
       const running = [...cluster.world.store.of('tasks').values()].find(({type}) => type === 'qmigrate')!
@@ -310,9 +312,11 @@ describe('moving guests in a cluster of three', () => {
     await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'shared:1'}], ['n1 lxc', {vmid: 200}])
     expect(await cluster.outcome('POST /nodes/n1/migrateall', {target: 'n2', maxworkers: 2})).to.equal('task: OK')
     for (const vmid of [100, 200]) expect(cluster.world.store.of('guests').get(vmid)!.node).to.equal('n2')
+
     for (const type of ['startall', 'stopall', 'suspendall']) {
       expect(await cluster.outcome(`POST /nodes/n1/${type}`)).to.equal('task: OK')
     }
+
     const types = (await cluster.call('GET /nodes/n1/tasks')).map(
       ({type, id}: {type: string; id: string}) => `${type}:${id}`,
     )

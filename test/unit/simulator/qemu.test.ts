@@ -152,6 +152,7 @@ describe('simulated virtual machines', () => {
       await Promise.all(linked.map((upid) => api.world.tasks.ended(String(upid))))
 
       for (const upid of linked) expect(api.world.tasks.log(String(upid))!.at(-1)).to.equal('TASK OK')
+
       expect((await config(302)).scsi0).to.equal('local:100/base-100-disk-0.qcow2/302/vm-302-disk-0.qcow2,size=1G')
       expect((await config(302)).net0).not.to.equal((await config(303)).net0)
       expect(await api.task('DELETE', '/nodes/pve1/qemu/100')).to.equal(

@@ -41,6 +41,7 @@ export function findGaps(facts: AuditFacts, detected: readonly Fault[]): AuditGa
 /** The audit's rules notice a storage that could not be listed only if a job uses it. */
 function mayHaveUnlistedBackups({backups, guest, service}: GuestFacts, facts: AuditFacts): boolean {
   if (facts.storages.length === 0) return true
+
   const unlisted = facts.unlisted.filter(
     ({node, storage}) => node === guest.node || storageNamed(facts, storage)?.shared,
   )
@@ -91,6 +92,7 @@ function faultsOf({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
 
 function isUnchecked(fault: Fault, {detected, facts, gaps}: Audit): boolean {
   if (facts.jobs === undefined) return true
+
   const hasGap = fault.guest !== undefined && gaps.uncheckedVmids.has(fault.guest.vmid)
   const isSettled = isSettledByRun(fault, facts) || (NO_JOB.has(fault.code) && !gaps.lacksRuns)
   if (hasGap && !isSettled) return true
@@ -102,6 +104,7 @@ function isUnchecked(fault: Fault, {detected, facts, gaps}: Audit): boolean {
 /** The log of a good run ends a fault of the job, even if its storage sleeps at every audit. */
 function isSettledByRun({code, guest, job = ''}: Fault, {nodes}: AuditFacts): boolean {
   if (guest === undefined || code === 'backup-missing') return false
+
   const [run] = nodes.get(guest.node)?.history?.runs.get(job) ?? []
   return run?.log?.guests.get(guest.vmid)?.state === 'done'
 }
@@ -117,12 +120,14 @@ export function isDisproved(finding: StoredFinding, facts: AuditFacts, detected:
     if (related.some(({code}) => fault.job !== undefined || code === fault.code)) return false
     if (fault.code === 'disk-excluded' && related.some(({code}) => code === 'disk-not-in-backup')) return false
     if (fault.guest === undefined) return true
+
     const subject = facts.audited.find(({guest}) => guest.vmid === fault.guest?.vmid)
     if (subject === undefined) return false
     // An unusable storage is a fault of the settings, so its repair shows without a run.
     if (fault.job !== undefined && fault.code !== 'job-storage-unusable') {
       return hasWorkedSince(fault.job, finding.openedAt, subject, facts)
     }
+
     return subject.service?.isScheduled === true || workingJobs(subject.guest, facts).length > 0
   }
 
@@ -135,6 +140,7 @@ function hasWorkedSince(id: string, sinceMs: number, {backups, guest}: GuestFact
   const job = workingJobs(guest, facts).find((candidate) => candidate.id === id)
   if (job === undefined) return false
   if (backups.some((backup) => backup.storage === job.storage && timeOf(backup) >= sinceMs)) return true
+
   // A sleeping backup server lists nothing.
   const runs = facts.nodes.get(guest.node)?.history?.runs.get(id) ?? []
   return runs.some(

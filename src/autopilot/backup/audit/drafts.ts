@@ -45,6 +45,7 @@ function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFau
   if (code === 'same-node' && faults.every(({service}) => service !== undefined)) {
     return prose`To copy the backups to another machine: ${homelab`autopilot add copy`}`
   }
+
   // The audit cannot suggest this command, because it does not know the names of services.
   if (code === 'first-backup-pending' && job === undefined) {
     const services = compact(faults.map(({service}) => service))
@@ -93,5 +94,6 @@ function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): string[]
   if (storage !== undefined && guest !== undefined) {
     outages.push(monitored('node', guest.node), monitored('storage', `${guest.node}/${storage}`))
   }
+
   return outages.map(({name}) => name)
 }

@@ -64,6 +64,7 @@ function isRemoved(facts: AuditFacts, storage: string): boolean {
 
 function reviewStorageSettings(autopilot: Autopilot, facts: AuditFacts): void {
   if (facts.jobs === undefined || facts.storages.length === 0) return
+
   const drafts = storageSettingFindings(autopilot, {
     guests: facts.guests,
     jobs: scheduledJobs(facts.jobs, facts.nowMs),
@@ -77,6 +78,7 @@ function withRemovedFallback(autopilot: Autopilot, fault: Fault, facts: AuditFac
   const {fallbackStorage} = autopilot.settings.backup
   if (fault.code !== 'no-job' || fallbackStorage === undefined || !isRemoved(facts, fallbackStorage)) return fault
   if (fault.guest === undefined || serviceOfGuest(autopilot, fault.guest) === undefined) return fault
+
   const {isNew: _isNew, ...lasting} = fault
   const reason = `not in any backup job, and the fallback storage ${fallbackStorage} does not exist`
   return {...lasting, severity: 'problem', reason}
@@ -87,6 +89,7 @@ function withService(autopilot: Autopilot, subject: GuestFacts, recorded: readon
   const {catalog, settings} = autopilot
   const service = serviceOfGuest(autopilot, subject.guest)
   if (service === undefined) return subject
+
   const droppedDisks = recorded
     .flatMap(({audit}) => audit?.faults ?? [])
     .filter((fault) => fault.service === service.name && fault.code === 'disk-excluded' && fault.severity === 'problem')

@@ -63,6 +63,7 @@ const SCHEDULER = 'root@pam'
 export async function auditIfDue(autopilot: Autopilot, {isAsked = false} = {}): Promise<void> {
   const {settings, signal, state} = autopilot
   if (!settings.monitoring.cluster || state.updating().has(ALL_NODES)) return
+
   const pve = await autopilot.cluster()
   const result = pve.isOk() ? await pollAndAudit(autopilot, pve.value, isAsked) : pve
   if (result.isOk()) AUDIT_FAILURE.delete(state, '')
@@ -127,9 +128,11 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true})
   if (facts.isErr()) return err(facts.error)
   if (signal.aborted || settings !== autopilot.settings) return ok()
+
   state.transaction(() => {
     // Another process may have recorded a newer audit meanwhile.
     if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
+
     const {needsRecheck} = recordAudit(autopilot, trackSchedules(autopilot, facts.value), ignore)
     const hasAgeLimit = [settings.backup, ...settings.services].some(({maxAgeMs}) => maxAgeMs !== undefined)
     const dueAt = Math.min(now + (needsRecheck || hasAgeLimit ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))

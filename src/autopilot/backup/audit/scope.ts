@@ -73,6 +73,7 @@ function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts:
   if (guest === undefined || (code !== 'disk-excluded' && code !== 'host-data')) return false
   // Only the reason names a passed-through controller.
   if (paths === undefined) return notBackedUp.some((key) => reason.endsWith(` ${key}`))
+
   const {config = {}} = facts.audited.find((subject) => subject.guest === guest) ?? {}
   const disks = disksIn(guest.type, config).filter(({key}) => notBackedUp.includes(key))
   return paths.every((path) => notBackedUp.includes(path) || disks.some(({volume}) => volume === path))
@@ -87,6 +88,7 @@ function isInCatalog(autopilot: Autopilot, service: ServiceSettings, {code, path
   if (code === 'backup-shrank' && makesBackups(autopilot, service)) {
     return severity !== 'problem' || same.every(({acknowledgedAt}) => acknowledgedAt !== undefined)
   }
+
   return same.some((finding) => severity !== 'problem' || finding.severity === 'problem')
 }
 
@@ -94,6 +96,7 @@ function isInCatalog(autopilot: Autopilot, service: ServiceSettings, {code, path
 export function isSilent(autopilot: Autopilot, {code, guest, isNew, severity}: Fault): boolean {
   // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
   if (isNew === true || WITHOUT_ALERT.has(code)) return true
+
   const service = guest && serviceOfGuest(autopilot, guest)
   const isSeenByRuns = code === 'disk-excluded' ? severity === 'problem' : SEEN_BY_RUNS.has(code)
   return isSeenByRuns && service !== undefined && makesBackups(autopilot, service)
@@ -114,6 +117,7 @@ function isLeftOut({settings}: Autopilot, guest: Guest): boolean {
 /** True if a service of the config file stands for this guest. */
 export function isGuest(service: Pick<ServiceSettings, 'name' | 'type' | 'vmid'>, guest: Guest): boolean {
   if (service.type !== 'vm' && service.type !== 'lxc') return false
+
   const [type, selector] = guestSelector(service)
   return type === guest.type && (selector === `vmid=${guest.vmid}` || selector === guest.name)
 }

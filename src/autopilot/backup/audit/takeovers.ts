@@ -15,6 +15,7 @@ import {serviceOfGuest} from './scope.js'
  */
 export function reviewTakeovers(autopilot: Autopilot, facts: AuditFacts): void {
   if (facts.jobs === undefined) return
+
   const {catalog, settings, state, timing} = autopilot
   const jobs = scheduledJobs(facts.jobs, facts.nowMs)
   const guests = new Map(facts.audited.map(({guest}) => [serviceOfGuest(autopilot, guest), guest]))

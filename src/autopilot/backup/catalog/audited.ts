@@ -33,9 +33,11 @@ export function makesBackups({catalog, settings}: CatalogView, service: ServiceS
 /** Returns the audit's conclusion for a service. It is empty if the service is not a Proxmox guest with backups. */
 export function auditedGuest(view: CatalogView & {readonly state: ValueStore}, service: ServiceSettings): AuditedGuest {
   if (!service.backup || !isInCluster(service)) return {}
+
   const audited = AUDITED_GUESTS.get(view.state, service.name)
   // The autopilot's own runs and scans are evidence too, so their guests do not have to wait for an audit.
   if (makesBackups(view, service)) return audited ?? {}
+
   const failure = AUDIT_FAILURE.get(view.state, '')
   if (failure !== undefined) return {...audited, doubt: failure}
   return audited ?? {doubt: 'they were not audited yet'}

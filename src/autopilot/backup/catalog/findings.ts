@@ -46,6 +46,7 @@ export function reconcile(
   const current = drafts.map((draft): StoredFinding => {
     const known = inScope.find((finding) => isSameFinding(finding, draft))
     if (known !== undefined) return {...known, ...draft}
+
     const seed = JSON.stringify([service, destination, draft.code, draft.subject, canAcknowledge(draft), now])
     const id = createHash('sha256').update(seed).digest('hex').slice(0, 6)
     return {...draft, id, service, openedAt: now, ...(destination !== undefined && {destination})}

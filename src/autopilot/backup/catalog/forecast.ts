@@ -65,6 +65,7 @@ export function estimateStorageNeed(
   sizeBytes = history.at(-1)?.sizeBytes,
 ): StorageNeed | undefined {
   if (sizeBytes === undefined) return undefined
+
   const archive = history.findLast((receipt) => receipt.storedBytes !== undefined && receipt.sizeBytes > 0)
   const compression = (archive?.storedBytes ?? 1) / (archive?.sizeBytes ?? 1)
   const backupBytes = sizeBytes * compression

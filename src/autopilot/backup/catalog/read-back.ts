@@ -19,6 +19,7 @@ export const MAX_CATCH_UP_DAYS = 28
 export function parseReadBack(value: number | string): Result<ReadBack, Failure> {
   const text = String(value).trim()
   if (text === '0') return ok({share: 0})
+
   const percent = /^(\d+(?:\.\d+)?) ?%$/.exec(text)?.[1]
   if (percent !== undefined) return ok({share: Number(percent) / 100})
   if (!/[a-z]$/i.test(text)) return fail('usage', `"${text}" is neither a percentage nor a size`)
@@ -28,6 +29,7 @@ export function parseReadBack(value: number | string): Result<ReadBack, Failure>
 /** Returns the share of a destination's stored data to read again per day, from 0 to 1. */
 export function dailyShare(setting: ReadBack | undefined, storedBytes: number): number {
   if (setting === undefined) return 1 / DEFAULT_CYCLE_DAYS
+
   const monthly = 'share' in setting ? setting.share : setting.bytes / Math.max(1, storedBytes)
   return Math.min(1, monthly / MONTH_DAYS)
 }

@@ -27,6 +27,7 @@ interface RetentionRules {
 export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
   const {holds, retention, timeZone, until} = rules
   if (keepsAll(retention)) return []
+
   const counted = []
   for (const replica of replicas) {
     const {condition, hasChanged, isUncertain} = assess(replica)
@@ -62,6 +63,7 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
       const {day, month, year} = clock(receipt.time / 1000)
       return [year, month, day].join('-')
     }
+
     if (later.some((replica) => !removed.has(replica) && dayOf(replica) === dayOf(first))) removed.delete(first)
   }
 
@@ -75,6 +77,7 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)
   if (same.some((replica) => isUsable(assess(replica)))) return same
+
   const substitute = newest(
     replicas.filter((replica) => replica.receipt.time <= hold.time && isUsable(assess(replica))),
   )

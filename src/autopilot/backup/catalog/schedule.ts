@@ -32,9 +32,11 @@ export function maxBackupAge({backup, timeZone}: Schedules, now: number): number
 export function maxReplicaAge(settings: Schedules, {destination, service}: BackupTarget, now: number): number {
   const ofBackups = service.maxAgeMs === undefined ? maxBackupAge(settings, now) : service.maxAgeMs / 1000
   if (destination.isPrimary) return ofBackups
+
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
+
   // A copy's age counts from the original backup: a 03:00 backup copied at 20:00 is already 17 hours old. Raise the age
   // limit by that delay.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
@@ -72,9 +74,11 @@ function secondLastDue(schedule: string, timeZone: string, now: number): number 
  */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due
+
   const key = [schedule, timeZone, Math.floor(due), count].join('\n')
   const time = RECENT_TIMES.get(key) ?? searchTime(schedule, timeZone, Math.floor(due), count)
   if (RECENT_TIMES.size >= MAX_RECENT_TIMES) RECENT_TIMES.clear()
+
   RECENT_TIMES.set(key, time)
   return time
 }
@@ -84,6 +88,7 @@ function searchTime(schedule: string, timeZone: string, due: number, count: numb
     const times: number[] = []
     let at = nextScheduled(schedule, due - hours * 3600, timeZone)
     for (; at !== undefined && at <= due; at = nextScheduled(schedule, at, timeZone)) times.push(at)
+
     const time = times.at(-count)
     if (time !== undefined) return time
   }

@@ -25,6 +25,7 @@ export function shortBackupId(id: string): string {
 export function recordedBackup(service: string, replica: Replica): Backup | undefined {
   const {condition, isUncertain, reason} = assess(replica)
   if (condition === 'missing') return undefined
+
   const backup = {...replica.receipt, service, state: condition, ...defined({reason, mayBeIntact: isUncertain})}
   return condition === 'ok' && replica.serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : backup
 }
@@ -40,6 +41,7 @@ export function foreignBackup(service: string, listed: Listed, from: string | un
   if (damage !== undefined) {
     return {...backup, state: 'damaged', reason: damage.message, ...(damage.isUncertain && {mayBeIntact: true})}
   }
+
   if (isAuthentic) return serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : {...backup, state: 'ok'}
   if (origin !== undefined) return {...backup, state: 'unverified', reason: 'it may belong to another guest'}
   return {...backup, state: 'unverified', reason: `it ${UNSIGNED}`, isUnsigned: true}
@@ -109,5 +111,6 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
   if (isInFuture(time, now)) {
     doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
   }
+
   return doubts
 }

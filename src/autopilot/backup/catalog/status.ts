@@ -234,6 +234,7 @@ function healthOf(
   // Health checks from before a service was deleted, stopped or started no longer matter.
   if (isGone) return {}
   if (hasDeclaredStop(state, name)) return {healthState: 'stopped'}
+
   const health = checked.get(name)
   if (health?.state === 'stopped') return {healthState: 'unknown'}
   return {health, healthState: health?.state, outside: checked.get(monitored('external', name).name)}
@@ -276,6 +277,7 @@ export function hasBackups({backup}: ServiceStatus): boolean {
  */
 export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): StoredFinding[] {
   if (!service.backup) return []
+
   const copies = copyTargets(settings, [service])
   return findingsAbout(catalog.openFindings(), service, copies)
 }
@@ -321,6 +323,7 @@ export function failedStep(
   jobBackupAt = 0,
 ): ServiceStep | undefined {
   if (isGone) return undefined
+
   const attempt = state.lastAttempt(name, 'backup')
   const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
   const steps = [backup, lastChange(state, name)]
@@ -340,6 +343,7 @@ function missedBackup(state: AutopilotState, service: ServiceSettings, savedAt =
 function testProblem(service: string, {backup, reason}: ServiceTest): Prose {
   const command = homelab`autopilot backup test ${service}`
   if (backup === undefined) return prose`${reason}. ${repairAdvice(false)}: ${command}`
+
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
   const outcome = isFailedRestore({reason}) ? 'cannot be read' : 'failed its test'
   return prose`the backup of ${formatTimeWithZone(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
@@ -351,6 +355,7 @@ function testStatus(
   savedAt: number | undefined,
 ): Partial<ServiceStatus> {
   if (current === undefined || isObsoleteSkip(current, savedAt)) return {}
+
   const obstacle = [latest, current].find(
     (test) => test !== undefined && test.result !== 'failed' && !hasPassed(test) && !isObsoleteSkip(test, savedAt),
   )
@@ -433,6 +438,7 @@ function findingsAbout(
     if (finding.guestDisk !== undefined) return finding.guestDisk.service === service.name ? [finding] : []
     if (!service.backup) return []
     if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
+
     // A failed job is only a warning for a guest that has been backed up since.
     const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
     const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'warning'
@@ -453,6 +459,7 @@ function concernsService(
   if (code === 'not-restorable' || (code === 'access-missing' && subject !== '')) {
     return subject.split('\n').includes(name)
   }
+
   // Ignore problems with a destination that has been removed from the config file.
   const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
   return isConfigured && (service === name || service === ALL_SERVICES)

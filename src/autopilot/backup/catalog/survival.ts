@@ -114,6 +114,7 @@ function problemOf(
   if (originalSurvives === undefined) {
     return "cannot tell where the guest's disks are stored; check that its node is online"
   }
+
   if (best !== undefined || replicas.length === 0) return undefined
   return 'no backup would survive'
 }

@@ -37,6 +37,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
     const current = verdict(replica, now, offlineMs)
     if (current.condition !== 'missing') latest ??= current
     if (!isUsable(current)) continue
+
     newest = replica.receipt
     break
   }
@@ -53,6 +54,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary) {
       return {...facts, state: 'unverified', reason: `the newest copy ${UNSIGNED}`}
     }
+
     // Some destinations receive their copies from a sync job on the backup server. The autopilot cannot see whether
     // that job has run yet, so until the first copy arrives, report `unverified` instead of `missing`.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
@@ -62,6 +64,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
   if (isAhead && isUsable(latest)) {
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
   }
+
   return {...facts, state: isOverdue && isUsable(latest) ? 'stale' : latest.condition, reason: latest.reason}
 }
 
@@ -74,6 +77,7 @@ export function ageSecondsOf(time: number | undefined, now: number): number | un
 export function schedulesOf({catalog, settings}: CatalogView, target: BackupTarget): AutopilotSettings {
   const job = catalog.owningJob(target) ?? catalog.owningJob(primaryTarget(settings, target.service))
   if (job === undefined) return settings
+
   const {schedule, timeZone = settings.timeZone} = job
   return {...settings, timeZone, backup: {...settings.backup, schedule}}
 }

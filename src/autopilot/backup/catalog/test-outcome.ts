@@ -34,6 +34,7 @@ export function isNotTestable(failed: Failure): boolean {
 /** A failure after the start of the restored service leaves it `unconfirmed`, unless the backup is at fault. */
 export function verdictOfFailure(failed: Failure): Exclude<TestResult, 'booted'> {
   if (!isNotTestable(failed)) return 'failed'
+
   const hasStarted = ['boot', 'check'].includes(String(failed.details?.phase))
   return hasStarted && !isUnreachableFailure(failed) ? 'unconfirmed' : 'skipped'
 }
@@ -75,6 +76,7 @@ export function isObsoleteSkip(test: ServiceTest, savedAt: number | undefined): 
   if (test.result !== 'skipped' || test.backup !== undefined || savedAt === undefined) return false
   // A backup is dated by its start, so one that was running during the test looks older than the test.
   if (test.reason === NO_BACKUP) return true
+
   const hadNoBackup = test.step === undefined || test.step.result?.kind === 'not-found'
   return hadNoBackup && savedAt >= Date.parse(test.testedAt)
 }
@@ -100,6 +102,7 @@ export function guestOfService({catalog, settings}: CatalogView, service: Servic
   const [newest] = catalog.replicas(primaryTarget(settings, service))
   const vmid = service.vmid ?? parseBackupVolume(newest?.receipt.id ?? '')?.vmid
   if (vmid === undefined) return undefined
+
   const name = service.guestName ?? (service.vmid === undefined ? service.name : undefined)
   return {vmid, type: service.type === 'lxc' ? 'lxc' : 'qemu', ...defined({name})}
 }
@@ -108,6 +111,7 @@ function guestTests(view: TestView, service: ServiceSettings, recorded: readonly
   const guest = guestOfService(view, service)
   const candidates = recorded.filter(({type, vmid}) => vmid === guest?.vmid && type === guest.type)
   if (candidates.length === 0) return []
+
   const volumes = new Set(view.catalog.replicas(primaryTarget(view.settings, service)).map(({receipt}) => receipt.id))
   const name = guest?.name ?? view.state.guests().find((known) => known.service === service.name)?.name
   // Once its backup has been pruned, only the name tells a test from that of an earlier guest with the same VMID.
@@ -135,6 +139,7 @@ function testSteps(state: AutopilotState, service: string): ServiceTest[] {
   const tests: ServiceTest[] = []
   for (let step = previous(); step !== undefined; step = previous(step.run)) {
     if (step.state !== 'done' && state.activeRuns().has(step.run)) continue
+
     const test = testOfStep(step)
     tests.push(test)
     if (test.result === 'failed' || hasPassed(test)) break
@@ -154,5 +159,6 @@ export function testOfStep(step: TestStep): ServiceTest {
   if (outcome === 'failed' && data.reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)) {
     return {...test, result: 'failed'}
   }
+
   return {...test, result: message.startsWith('unconfirmed: ') ? 'unconfirmed' : 'skipped'}
 }

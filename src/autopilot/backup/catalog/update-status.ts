@@ -46,6 +46,7 @@ export function unstartedUpdate(
 ): {readonly problem?: string; readonly warning?: string} {
   const step = state.lastStep(service, 'update')
   if (step === undefined || !neverBegan(step)) return {}
+
   const {message = '', reason} = step.result ?? {}
   const hasRecovered = health !== undefined && health.problem === undefined && health.checkedAt >= (step.endedAt ?? 0)
   if (reason === 'unhealthy' && !hasRecovered) return {problem: message}

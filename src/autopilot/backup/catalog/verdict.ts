@@ -135,6 +135,7 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 
   const wasNeverRead = before.condition === 'unverified' && !before.hasChanged
   if (!isRewritten || wasNeverRead) return before
+
   const reason = `backup ${receipt.id} has changed since it was verified`
   return {condition: 'unverified', hasChanged: true, reason, needsRead: true, readAt, cause: listed}
 }
@@ -142,6 +143,7 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
   const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
   if (damage !== undefined) return damaged(damage, read, read.at)
+
   // Some verifications compare only the size, because the Proxmox storage API has no checksums. Passing such a check
   // must not clear damage that a checksum test found earlier.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
@@ -160,6 +162,7 @@ function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readon
   if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum) {
     return {message: `${id} was replaced by another backup with the same ID`}
   }
+
   return sizeBytes === undefined || sizeBytes === receipt.sizeBytes
     ? undefined
     : {message: `backup ${id} has ${formatSizeMismatch(sizeBytes, receipt.sizeBytes)}`}

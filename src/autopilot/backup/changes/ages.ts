@@ -60,6 +60,7 @@ export class FileAges {
     for (const {file, kind} of changes) {
       if (rewrites.size >= 2 * MAX_REWRITES) break
       if (kind === 'deleted' && rewrites.size === 0) continue
+
       const id = hashOf(file.path)
       const first = Math.min((file.modifiedAt ?? 0) * 1000, rewrites.get(id)?.first ?? Infinity)
       if (kind === 'deleted') rewrites.delete(id)

@@ -67,6 +67,7 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
     if (modified === undefined || haveChecksums(before, after)) return isSame(before, after)
     return !modified.has(before.path) && before.sizeBytes === after.sizeBytes
   }
+
   const departures = earlier.files.changedFrom(
     current.files,
     modified,
@@ -82,11 +83,13 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
   for (const {file, row} of lost.map((file, row) => ({file, row}))) {
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
   }
+
   const losses = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
   const hasSameContents = (file: FileEntry): boolean => {
     const after = current.files.get(file.path)
     return after !== undefined && (modified !== undefined || haveChecksums(file, after)) && isKept(file, after)
   }
+
   return {earlier, losses, arrivals, hasSameContents}
 }
 
@@ -96,6 +99,7 @@ function withoutMoved(
   earlier: IndexedBackup,
 ): RowSelection<FileEntry> {
   if (departures.length === 0 || arrivals.length === 0) return departures
+
   const useChecksums = [departures, arrivals].every((files) => files.every((file) => file.sha256 !== undefined))
   // A renamed file counts as moved, not lost, only if its extension stays the same. People keep the extension when they
   // rename a file, whereas ransomware changes it.
@@ -107,6 +111,7 @@ function withoutMoved(
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
+
   // Detect moved files by matching new files with deleted ones. To save memory, a Bloom filter first discards new files
   // that cannot match.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
@@ -117,6 +122,7 @@ function withoutMoved(
       unclaimed.set(key, (unclaimed.get(key) ?? 0) + 1)
     }
   }
+
   return departures.filter((file) => {
     const key = keyOf(file)
     const count = unclaimed.get(key) ?? 0
@@ -139,11 +145,13 @@ function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) =>
 function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedBackup): Loss['kind'] {
   const after = current.files.get(before.path)
   if (after === undefined) return 'deleted'
+
   const {sizeBytes = 0, modifiedAt} = before
   const isRotatedLog = ROTATED.test(before.path) && current.files.has(before.path.replace(ROTATED, ''))
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !isRotatedLog)) return 'truncated'
   if (isRotatedLog || modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
+
   // Changed contents with an unchanged modification time normally mean corruption. Files that were in use during the
   // earlier backup are an exception: two writes within one second get the same timestamp. This test relies on the
   // host's clock being correct.

@@ -40,6 +40,7 @@ export function withIntention(component: Component, notBackedUp: readonly string
 
 export function withCounts(component: Component, entries: Iterable<FileEntry>): Component {
   if (component.leftOut !== undefined) return component
+
   const paths = pathsOf(component)
   let files = 0
   let sizeBytes = 0
@@ -48,9 +49,11 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
     // Do not count the symlink itself as a file, so that a backed-up path that links to an empty directory is reported
     // as empty.
     if (entry.type === 'symlink' && paths.length > 1 && paths.includes(entry.path)) continue
+
     files++
     sizeBytes += entry.sizeBytes ?? 0
   }
+
   return {...component, files, sizeBytes}
 }
 
@@ -60,6 +63,7 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
  */
 export function componentOf({code, subject, holds = []}: FindingDraft): string | undefined {
   if (!code.startsWith('component-')) return undefined
+
   const hasRun = code === 'component-missing' || (code === 'component-empty' && holds.length > 0)
   return hasRun ? pathOfSubject(subject) : subject
 }
@@ -100,13 +104,16 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   const {components, earlier, isRestored, isSkipped, notBackedUp, previous, wasRemoved} = context
   const name = componentOf(finding)
   if (name === undefined) return undefined
+
   const component = components.find((candidate) => candidate.name === name)
   const [hold] = finding.holds ?? []
   if (component === undefined && hold !== undefined) {
     if (name === EXCLUDED_FILES) return isIncludedAgain(hold, context) ? undefined : finding
+
     const isMounted = components.some(({mounts = []}) => mounts.some(({path}) => path === name))
     // A bind mount inside another component is back in use. Its notice would hide new losses.
     if (finding.severity === 'notice' && isMounted) return undefined
+
     const mayHaveDeparted = finding.severity === 'problem' && finding.code !== 'component-problem'
     if (mayHaveDeparted && departureOf(name, hold, context) !== undefined) return removedNotice(name, hold, context)
   }
@@ -125,6 +132,7 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   if (component === undefined || component.leftOut !== undefined) {
     if (hold === undefined) return undefined
     if (finding.severity === 'notice') return finding
+
     const isIntended = component?.isIntended === true || notBackedUp.includes(name) || wasRemoved(name)
     return isIntended ? removedNotice(name, hold, context) : finding
   }
@@ -133,6 +141,7 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   if (hold === undefined) {
     return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
   }
+
   // A later backup has the problem itself, so restoring it repairs nothing.
   const wentBack = isRestored && previous !== undefined && previous.time <= hold.time
   const reference = wentBack ? previous : earlier.find(({run}) => run === hold.run)
@@ -157,12 +166,14 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
   const {name, leftOut = '', remedy, isIntended, mayBeEmpty} = component
   // Such a component, for example a Docker image, holds no data that earlier backups had. `status` lists it.
   if (mayBeEmpty) return undefined
+
   const {previous} = context
   const isGuest = context.files === undefined
   // A backup lists no components if Proxmox made it, or if its summary is unreadable. For a guest, assume that all
   // disks were included. For other services, the contents are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (componentIn(previous, name)?.leftOut !== undefined) return undefined
+
   const holds = lastHolds(name, context)
   if (context.isAudited && holds.length === 0) return undefined
   return {
@@ -182,14 +193,17 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   if (files === undefined) return undefined
   // The directory has just come back, so it rightly differs from the previous backup.
   if (open.some((finding) => finding.code === 'component-empty' && componentOf(finding) === name)) return undefined
+
   const before = componentIn(previous, name)
   if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined) {
     return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
   }
+
   if (notBackedUp.includes(name)) return undefined
   if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined)) {
     return undefined
   }
+
   return {
     code: 'component-empty',
     subject: name,
@@ -209,12 +223,15 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   const before = componentIn(reference, name)
   if (before === undefined) return false
   if (isLeftBehind(component, reference, context) || isEmptiedByExclude(component, reference, context)) return true
+
   const isComparable = identity !== undefined && before.identity !== undefined
   if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
   if (hasLostRows(pathsOf(component), reference, context)) return true
+
   const comparison = context.comparisonWith(reference)
   // The files of a volatile directory are not compared, but its disk can be unmounted like any other.
   if (comparison === undefined || context.isSkipped(name)) return !mayBeEmpty && files * 2 < (before.files ?? 0)
+
   // A database in use changes all the time, so only its rows tell whether it is still the same.
   const databases = context.components.filter(({database}) => database?.rows !== undefined).map((other) => other.name)
   const isRewritten = ({modifiedAt = 0, path}: FileEntry) =>
@@ -226,6 +243,7 @@ function isReplaced(component: Component, reference: Receipt, context: Component
 
 function isEmptiedByExclude(component: Component, reference: Receipt, context: ComponentContext): boolean {
   if (component.files !== 0 || component.mayBeEmpty) return false
+
   const isExcluded = (path: string) => isWithinAny(path, pathsOf(component)) && context.isExcluded(path)
   return countFiles(reference, isExcluded, context) > 0
 }
@@ -238,6 +256,7 @@ function replacedFinding(
   recorded?: StoredFinding,
 ): FindingDraft {
   if (recorded?.code === 'component-empty') return recorded
+
   const {files, name} = component
   const filesBefore = componentIn(reference, name)?.files ?? 0
   const isEmpty = files === 0 && filesBefore > 0
@@ -276,8 +295,10 @@ function isMissing(before: Component, context: ComponentContext): boolean {
   if (leftOut !== undefined || problem !== undefined || mayBeEmpty || files === 0 || notBackedUp.includes(name)) {
     return false
   }
+
   // Parts of a server's dump can reappear unchanged in the dump of an incomplete copy.
   if (before.database?.method === 'dump' && (before.database.rows ?? 0) > 0) return true
+
   const latest = comparisonWith(previous!)
   if (latest !== undefined) return hasLostMost(before, latest, ({kind}) => kind === 'deleted', context)
   return !isWithinAny(name, includedPaths(components))
@@ -320,6 +341,7 @@ function hasLostMost(
   const paths = pathsOf(component)
   const lost = losses.filter((loss) => isSelected(loss) && isWithinAny(loss.file.path, paths))
   if (lost.length === 0) return false
+
   const files = earlier.files.filter(
     (file) => hasContents(file) && isWithinAny(file.path, paths) && !isSkipped(file.path),
   )
@@ -342,13 +364,16 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const {comparisonWith, components, files, open, previous} = context
   const recorded = open.find((finding) => componentOf(finding) === name)
   if (recorded !== undefined || previous === undefined) return recorded?.holds ?? []
+
   const before = componentIn(previous, name)
   if (before !== undefined) return (before.leftOut ?? before.problem) === undefined ? [holdOf(previous)] : []
+
   // If a Proxmox job made the previous backup, there is no record of which disks it contains.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (files === undefined && included.length === 0)
   const isInside = components.some((other) => other.name !== name && isWithinAny(name, pathsOf(other)))
   if (!isUnknown && !isInside) return []
+
   // A new file that cannot be read is in no backup, so it must not send a restore back.
   const earlier = comparisonWith(previous)?.earlier.files
   const wasBackedUp = earlier?.values().some((file) => file.type !== 'directory' && isWithin(file.path, name))

@@ -28,6 +28,7 @@ export function departureOf(name: string, hold: Hold, context: InspectionContext
   }
 
   if (databases[0] === undefined || lost.length > 0) return undefined
+
   const databasePaths = databases.flatMap((old) => old.paths ?? old.name)
   const losses = comparisonWith(hold)?.losses.filter(({file}) => isWithin(file.path, name))
   const hasLostNothingElse = losses?.every(({file}) => isWithinAny(file.path, databasePaths)) === true
@@ -38,6 +39,7 @@ export function departureOf(name: string, hold: Hold, context: InspectionContext
 function replacementOf(name: string, hold: Hold, context: InspectionContext): string | undefined {
   const found = succession(name, hold, context)
   if (found === undefined) return undefined
+
   const {old, successor} = found
   const counts = `It had ${counted(old.database.rows, 'row')}, and ${quotedPath(successor.name)} has ${successor.database.rows}`
   return `is no longer backed up. ${counts}. Check that your data is there`
@@ -50,6 +52,7 @@ function replacementOf(name: string, hold: Hold, context: InspectionContext): st
 export function newDepartures(context: InspectionContext): string[] {
   const {comparisonWith, components, files, previous, retired} = context
   if (previous === undefined || files === undefined) return []
+
   const before = (previous.components ?? []).filter((old) => old.leftOut === undefined && old.files !== 0)
   const losses = comparisonWith(previous)?.losses
   const deleted = retired.filter((path) => losses?.some(({file}) => isWithin(file.path, path)))
@@ -64,6 +67,7 @@ export function newDepartures(context: InspectionContext): string[] {
 export function withoutDeparted(context: InspectionContext): Component[] {
   return context.components.filter(({leftOut, name}) => {
     if (leftOut === undefined) return true
+
     const last = context.earlier.find(({components = []}) =>
       components.some((old) => old.name === name && old.leftOut === undefined),
     )

@@ -37,6 +37,7 @@ export function exclusionNotice(
   context: InspectionContext,
 ): FindingDraft | undefined {
   if (patterns.length === 0) return undefined
+
   const isExcluded = exclusionTest(patterns, context)
   for (const backup of backups) {
     const count = countFiles(backup, isExcluded, context)

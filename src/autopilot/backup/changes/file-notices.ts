@@ -124,9 +124,11 @@ function lossNotice(
  */
 function ignoreRule(path: string, {files, roots}: InspectionContext): IgnoreRule | undefined {
   if (!isWithinAny(path, roots)) return undefined
+
   let existing = roots.find((root) => isWithin(path, root))!
   for (const {path: other} of files ?? []) {
     if (!isWithin(other, existing) || other === existing) continue
+
     let shared = path
     while (shared.length > existing.length && !isWithin(other, shared)) shared = parentOf(shared)
     existing = shared

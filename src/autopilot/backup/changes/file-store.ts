@@ -59,6 +59,7 @@ export class FileStore {
     // new row.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
+
     this.#latestRows[id] = row
     return this.rowCount++
   }
@@ -153,6 +154,7 @@ function numberAt({view}: Page, offset: number): number | undefined {
 
 function writeChecksum(bytes: Buffer, offset: number, checksum: string): void {
   if (bytes.write(checksum, offset, CHECKSUM_BYTES, 'hex') === CHECKSUM_BYTES) return
+
   // The checksum is malformed, so it cannot be decoded as hex. Store a hash of the string instead, which works equally
   // well for comparisons.
   createHash('sha256').update(checksum).digest().copy(bytes, offset, 0, CHECKSUM_BYTES)

@@ -29,6 +29,7 @@ export class FileTable implements Iterable<FileEntry> {
    */
   static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
+
     const table = new FileTable(store)
     for (const entry of entries) table.add(entry)
     return table
@@ -38,8 +39,10 @@ export class FileTable implements Iterable<FileEntry> {
     const row = this.store.add(entry)
     this.#rows = withValue(this.#rows, this.#rowCount++, row)
     if (entry.type !== 'file' && entry.type !== 'link') return
+
     const id = this.store.pathIdAt(row)
     if (this.#rowOf(id) === undefined) this.#positions = withValue(this.#positions, id, ++this.#fileCount)
+
     this.#fileRows = withValue(this.#fileRows, this.#positions[id]! - 1, row)
   }
 
@@ -99,6 +102,7 @@ export class FileTable implements Iterable<FileEntry> {
 function withValue(numbers: Int32Array, index: number, value: number): Int32Array {
   const target = index < numbers.length ? numbers : new Int32Array(Math.ceil(index * 1.5) + 16)
   if (target !== numbers) target.set(numbers)
+
   target[index] = value
   return target
 }

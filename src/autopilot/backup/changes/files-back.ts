@@ -14,6 +14,7 @@ export function endedNotices(notices: readonly StoredFinding[], context: Inspect
   for (const notice of notices.toSorted((a, b) => a.openedAt - b.openedAt)) {
     if (areFilesBack(notice, context) || holdsOnlyDamage(notice, ended, context)) ended.push(notice)
   }
+
   return ended
 }
 
@@ -25,10 +26,12 @@ export function endedNotices(notices: readonly StoredFinding[], context: Inspect
 function holdsOnlyDamage(notice: StoredFinding, ended: readonly StoredFinding[], context: InspectionContext): boolean {
   const {holds = [], subject} = notice
   if (holds.length === 0 || ended.length === 0) return false
+
   const tree = pathOfSubject(subject)
   return holds.every((hold) => {
     const held = context.comparisonWith(hold)
     if (held === undefined) return false
+
     const damageTests = ended.map((earlier) => damageTest(earlier, held.earlier, context))
     const losses = held.losses.filter(({file}) => isWithin(file.path, tree))
     const others = losses.filter(({file}) => !damageTests.some((isDamaged) => isDamaged(file)))
@@ -47,6 +50,7 @@ function damageTest(
   return ({modifiedAt = 0, path}) => {
     // A version that was written after the report may be the user's work.
     if (!isWithin(path, tree) || modifiedAt * 1000 > openedAt) return false
+
     const unsuffixed = withoutSuffix(path)
     return backups.some(({files}) => files.has(path) || (files.has(unsuffixed) && !later.files.has(unsuffixed)))
   }
@@ -83,6 +87,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   if (code === 'files-corrupted' && losses.length > 0) return false
   if (losses.length >= MIN_FILES || !isSmallShare(losses.length)) return false
   if (!losses.every((loss) => isInUse(loss, held.earlier, context))) return false
+
   const inUse = new Set(losses.map(({file}) => file.path))
   const isSettled = (file: FileEntry) => inUse.has(file.path) || held.hasSameContents(file)
   const hasChecksum = (file: FileEntry) => file.sha256 !== undefined
@@ -94,6 +99,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   // only if the previous backup still showed a loss.
   const latest = previousFiles(context)
   if (latest === undefined || code === 'files-corrupted') return false
+
   const before = compare(held.earlier, latest, {isSkipped})
   return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
 }
@@ -107,6 +113,7 @@ function isInUse({file, kind}: Loss, held: IndexedBackup, context: InspectionCon
   const current = context.files?.get(path)
   const latest = previousFiles(context)
   if (kind !== 'overwritten' || current === undefined || latest === undefined || latest.time <= held.time) return false
+
   const wasInUse = held.time - modifiedAt * 1000 < MIN_AGE_MS
   return wasInUse && (current.sizeBytes ?? 0) >= sizeBytes && !contains(latest, current)
 }
@@ -128,9 +135,11 @@ export function repairTest(
   const isRepaired = (path: string, {earlier, hasSameContents}: Comparison): boolean => {
     const original = earlier.files.get(path) ?? earlier.files.get(withoutSuffix(path))
     if (original === undefined) return false
+
     const tookItsPlace = original.path === path || latest?.files.has(original.path) === false
     return isResolved || (tookItsPlace && hasSameContents(original))
   }
+
   return (path) => isWithin(path, tree) && comparisons.some((comparison) => isRepaired(path, comparison))
 }
 

@@ -24,9 +24,11 @@ export interface GuestHistory extends StoredHistory {
  */
 export function inspectIdentity({components, previous, service}: InspectionContext): FindingDraft[] {
   if (previous === undefined) return []
+
   const earlier = previous.components ?? []
   const isOtherUid = areDisjoint(uidsOf(earlier), uidsOf(components))
   if ((isOtherUid ?? areDisjoint(identifiersOf(earlier), identifiersOf(components))) !== true) return []
+
   const draft: FindingDraft = {
     code: 'guest-replaced',
     subject: subjectSince(service, previous),

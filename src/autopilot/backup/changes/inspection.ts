@@ -62,6 +62,7 @@ function applyRules(input: InspectionInput): Inspection {
   const added = service.exclude.filter((pattern) => !reported.includes(pattern))
   const excluded = previous && exclusionNotice(added, [previous, ...uncomparedBaselines(history)], context)
   if (excluded !== undefined) componentFindings.push(excluded)
+
   // If the previous file list is unreadable, the next backup reports the new patterns.
   const exclude = previous === undefined || context.comparisonWith(previous) ? service.exclude : reported
 
@@ -118,6 +119,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     const isPrevious = run === previous?.receipt.run
     const list = (isPrevious ? previousFiles : undefined) ?? input.earlierFiles?.get(run)
     if (files === undefined || list === undefined || comparisons.has(run)) return comparisons.get(run)
+
     const before = {run, time, files: FileTable.from(list, files.store)}
     const options = {isSkipped, modified: current.modified?.get(run)}
     comparisons.set(run, compare(before, {run: current.run, time: current.time, files}, options))

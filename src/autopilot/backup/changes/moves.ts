@@ -47,8 +47,10 @@ export function succession(name: string, hold: Hold, backups: Backups): {old: Co
 /** True if a server is stopped, and only empty or incomplete ones have appeared since an earlier backup. */
 export function isLeftBehind({database, name}: Component, since: Receipt, backups: Backups): boolean {
   if (database?.method !== 'files' || database.engine === 'sqlite') return false
+
   const old = countedIn(lastCounted(name, since, backups)?.components).find((other) => other.name === name)
   if (old === undefined) return false
+
   const added = countedIn(backups.components).filter((other) => !has(since, other) && mayReplace(other, old, backups))
   return added.length > 0 && !added.some((other) => isComplete(old.database, other.database))
 }

@@ -32,6 +32,7 @@ export function commonTree(paths: Iterable<string>): string {
     tree ??= path
     while (tree.length > 1 && !isWithin(path, tree)) tree = parentOf(tree)
   }
+
   return tree ?? '/'
 }
 
@@ -80,6 +81,7 @@ export function skipTest(
       if (name === 'objects' && previous?.has(`${parentOf(folder)}/HEAD`)) return true
       if (folder.length <= MAX_PATH_LENGTH && previous?.has(`${folder}/CACHEDIR.TAG`)) return true
     }
+
     return false
   })
   const expressions = patterns.map((pattern) => globToRegExp(pattern))
@@ -91,6 +93,7 @@ function globToRegExp(pattern: string): RegExp {
   const source = pattern.replace(/\/+$/, '').replaceAll(/\\.|\*+|[$()+.?[\\\]^{|}]/g, (token) => {
     if (token === '?') return '[^/]'
     if (token.startsWith('*')) return token.length > 1 ? '.*' : '[^/]*'
+
     const character = token.at(-1)!
     return /\w/.test(character) ? character : `\\${character}`
   })

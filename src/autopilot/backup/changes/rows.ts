@@ -47,6 +47,7 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
   const opened = components.flatMap((component): FindingDraft[] => {
     const {database, name} = component
     if (isSkipped(name) || isStoredIn(component, reported)) return []
+
     // The previous backup has no row counts if its dump failed.
     const candidates = [...(previous === undefined ? [] : [previous]), ...earlier]
     const reference = candidates.find((receipt) => countsOf(name, receipt.components) !== undefined)
@@ -119,12 +120,14 @@ function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
   if (isEmptied || (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE))) {
     return `${counted(now.rows, 'row')}, down from ${before.rows}`
   }
+
   // Also compare the number of non-empty tables, because a freshly reset database can have almost as many rows as a
   // used one. For example, Immich imports 200,000 place names on installation.
   const [filledBefore, filled] = [before.filledTables ?? 0, now.filledTables ?? Infinity]
   if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore) {
     return `${counted(filled, 'non-empty table')}, down from ${filledBefore}`
   }
+
   return undefined
 }
 
@@ -140,6 +143,7 @@ function wasRestored(
   const restore = restores.find(({path}) => path === '/' || isWithin(name, path))
   const backup = earlier.find(({run}) => run === restore?.run)
   if (backup === undefined || !holds.some(({time}) => backup.time <= time)) return false
+
   // A restore loads no dump of a remote server, whose only path is that of its dump.
   const isLoaded = backup.components?.some((old) => old.name === name && old.paths?.length !== 1) === true
   return isLoaded && lossOf(name, backup.components, components) === undefined

@@ -21,11 +21,13 @@ export class RowSelection<T> implements Iterable<T> {
     let count = 0
     for (let index = 0; index < rows.length; index++) {
       if (!matches(this.itemAt(rows[index]!), rows[index]!)) continue
+
       isKept[index] = 1
       count++
     }
 
     if (count === rows.length) return this
+
     const kept = new Int32Array(count)
     for (let index = 0, filled = 0; filled < count; index++) if (isKept[index] === 1) kept[filled++] = rows[index]!
     return new RowSelection(kept, this.itemAt)

@@ -34,8 +34,10 @@ export function compacted(losses: readonly SmallLoss[]): readonly SmallLoss[] {
       const {count = 0, replaced = 0} = sums.get(key) ?? {}
       sums.set(key, {...loss, directory, count: count + loss.count, replaced: replaced + (loss.replaced ?? 0)})
     }
+
     records = [...sums.values()]
   }
+
   return records
 }
 
@@ -51,6 +53,7 @@ export function nextBaselines(
   now: number,
 ): Hold[] {
   if (!losses.some(({at}) => now - at <= MAX_PAUSE_MS)) return []
+
   const kept = baselines.filter(({time}) => now - time <= MAX_BASELINE_AGE_MS)
   const isNeeded = candidate !== undefined && kept.every(({time}) => now - time > MIN_AGE_MS)
   return [...kept, ...(isNeeded ? [holdOf(candidate)] : [])].slice(-2)

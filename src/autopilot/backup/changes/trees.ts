@@ -54,8 +54,10 @@ export function tallyTrees(
         tree.children.set(name, child)
         trees.push(child)
       }
+
       tree = child
     }
+
     return tree
   })
   for (const file of files) {
@@ -63,6 +65,7 @@ export function tallyTrees(
     own.files++
     if (ages.isOld(file)) own.old++
   }
+
   for (const change of changes) {
     const tree = treeAt(parentOf(change.file.path))
     tree.example ??= change
@@ -72,6 +75,7 @@ export function tallyTrees(
     if (tree.own.lost++ === 0) tree.example = change
     if (!ages.isOld(change.file)) tree.own.old++
   }
+
   for (const {count, directory, replaced = 0} of earlier) {
     const {own} = treeAt(directory)
     own.lostEarlier += count
@@ -84,9 +88,11 @@ export function tallyTrees(
     add(tree, tree.own)
     if (tree.parent === undefined) continue
     if (tree.lost > 0 && tree.parent.own.lost === 0) tree.parent.example = tree.example
+
     tree.parent.example ??= tree.example
     add(tree.parent, tree)
   }
+
   return trees
 }
 
@@ -110,10 +116,12 @@ export function damagedTrees(trees: readonly Tree[]): Tree[] {
     const rest = emptyCounts()
     add(rest, tree)
     for (const other of below) add(rest, other, -1)
+
     const standsForAll = below.length > MAX_SEPARATE_TREES || (below.length > 1 && rest.changed === rest.files)
     reported = standsForAll || isDamaged(rest) || isDamaged(tree.own) ? [tree] : below
     if (reported.length > 0) reports.set(tree, reported)
   }
+
   return reported
 }
 

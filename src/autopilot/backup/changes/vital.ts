@@ -45,6 +45,7 @@ export function vitalLosses(
   const {losses} = changes
   const isLost = (loss: Loss) => isGone(loss) || ages.isLost(loss)
   if (!losses.some(isLost)) return []
+
   const known = (previous?.components ?? []).filter(({database}) => (database?.rows ?? 0) >= MIN_EMPTIED_ROWS)
   const isKnownDatabase = ({path}: FileEntry) => known.some(({name}) => name === path)
   const emptied = components.flatMap((component) => (component.files === 0 ? pathsOf(component) : []))
@@ -64,6 +65,7 @@ export function vitalLosses(
   for (const file of gone.length === 0 ? [] : files) {
     if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
   }
+
   const vital = new Set(
     gone.filter(({file}) => isKnownDatabase(file) || (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase)),
   )
@@ -119,6 +121,7 @@ export function withoutRotated(changes: Comparison): Comparison {
  */
 function withoutReplaced(gone: readonly Loss[], {arrivals, earlier}: Comparison): Loss[] {
   if (gone.length === 0) return []
+
   const seriesOf = ({path}: FileEntry) => `${withoutNumbers(parentOf(path))}/${typeOf(path)}`
   const sizes = new Map(gone.map(({file}): [string, number[]] => [seriesOf(file), []]))
   for (const file of arrivals) if (!earlier.files.has(file.path)) sizes.get(seriesOf(file))?.push(sizeOf(file))

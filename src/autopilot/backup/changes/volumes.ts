@@ -21,12 +21,14 @@ export function withCurrentVolumes(input: InspectionInput): InspectionInput {
   const {current, earlier, earlierFiles = [], findings, previous, restores = [], service} = input
   const mounts = includedMounts(current.components)
   if (current.files === undefined || mounts.length === 0) return input
+
   const files = FileTable.from(current.files)
   const modified = new Map(current.modified)
   const renames = renamesByRun(input)
 
   function rewriteFiles(run: string, list: Iterable<FileEntry>): Iterable<FileEntry> {
     if (!renames.has(run)) return list
+
     const table = new FileTable(files.store)
     const changed = new Set(modified.get(run))
     for (const {modifiedAt, path: stored, sha256, sizeBytes, type} of list) {
@@ -101,6 +103,7 @@ function renamesByRun({current, earlier, service}: InspectionInput): Map<string,
 function rewriteComponent(old: Component, renames: Renames, current: readonly Component[]): Component {
   const component = {...old, name: renamed(old.name, renames)}
   if (!renames.has(old.name) || !isAnonymousVolumePath(old.name)) return component
+
   // Compose replaces anonymous volumes in normal use. So they count as the same directory, and only lost files matter.
   const identity = current.find(({name}) => name === component.name)?.identity
   return {...component, mayBeEmpty: true, ...defined({identity})}
@@ -109,6 +112,7 @@ function rewriteComponent(old: Component, renames: Renames, current: readonly Co
 /** Names an anonymous volume by its label, so that the entry in the config file also covers its successors. */
 function lastingRule({holds, ignore}: FindingDraft, labels: Renames, input: InspectionInput): IgnoreRule | undefined {
   if (ignore === undefined) return undefined
+
   const {setting, subject} = ignore
   const {components = []} = input.earlier.find(({run}) => run === holds?.[0]?.run) ?? {}
   const replaced = replacedVolumes(includedMounts(components), includedMounts(input.current.components))

@@ -59,6 +59,7 @@ export class DaemonLog {
       if (!this.#failing.has(file)) {
         this.warn(`cannot write to ${label} ${file} (${code === 'ELOOP' ? 'symbolic link' : code})`)
       }
+
       this.#failing.add(file)
     }
   }
@@ -69,6 +70,7 @@ function append(file: string, text: string, maxBytes: number): void {
   fs.mkdirSync(dirname(file), {recursive: true, mode: 0o700})
   const stats = fs.lstatSync(file, {throwIfNoEntry: false})
   if (stats?.isFile() === true && stats.size + Buffer.byteLength(text) > maxBytes) rotate(file)
+
   const descriptor = fs.openSync(file, FLAGS, 0o600)
   try {
     fs.writeFileSync(descriptor, text)

@@ -28,6 +28,7 @@ export class LogReader {
       this.#offsets = offsets
       return text.flatMap((lines) => parseEntries(lines))
     }
+
     return Result.fromThrowable(read, (error) =>
       failure('unexpected', `cannot read the daemon log: ${(error as Error).message}`, {
         hint: 'Run this command as the user that runs the daemon',
@@ -38,6 +39,7 @@ export class LogReader {
   /** Returns the complete lines that were added to a file, and records the new position in `offsets`. */
   #unreadText(file: string, offsets: Map<number, number>): string {
     if (!fs.existsSync(file)) return ''
+
     const descriptor = fs.openSync(file, FLAGS)
     try {
       const {ino, size} = fs.fstatSync(descriptor)

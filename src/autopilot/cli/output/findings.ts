@@ -72,6 +72,7 @@ export function statusNotes(
 function backUpLines(services: readonly ServiceStatus[]): Prose[] {
   const due = services.filter(({backup, problem}) => problem !== undefined && problem === BACKUP_PROBLEMS[backup])
   if (due.length === 0) return []
+
   const names = due.map(({name}) => name)
   const subject = names.length === 1 ? names[0] : `${names.length} services`
   return [prose`To back up ${subject} now: ${homelab`autopilot backup run ${names}`}`]
@@ -112,6 +113,7 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
     const open = result.ok ? (result.value.findings ?? []) : []
     const problems = open.filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
     if (!result.ok || problems.length === 0) return result
+
     const {backup, findings, service} = result.value
     const error = failure(
       'check-failed',
@@ -176,6 +178,7 @@ export async function reportSpace(
 export function immutabilityWarning({backup, isImmutable, name}: DestinationSettings): string[] {
   const address = backup.repository ?? backup.root
   if (!isImmutable || address === undefined || /^(?:rest|s3):/.test(address)) return []
+
   const cause = address.startsWith('/')
     ? 'it is a local folder, where root can always delete backups'
     : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested for immutability'

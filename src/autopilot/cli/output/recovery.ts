@@ -156,6 +156,7 @@ function plannedLine(planned: PlannedService): string {
 
 function keptLine({keptFiles, name, problem}: PlannedService): Prose[] {
   if (keptFiles === undefined) return []
+
   const {filled, loss = {subject: name, message: problem ?? 'no loss of files was found'}} = keptFiles
   return [joinProse([noteLine(loss), ...filled.map((folder) => `${folder} is empty, and will be restored`)], '\n')]
 }

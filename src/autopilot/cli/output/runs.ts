@@ -120,6 +120,7 @@ export function testPreviewText({backup, place, service}: TestPreview): string {
 export function updatePreviewText(preview: UpdatePreview): string {
   const {backupTo, isStopped, minAgeSeconds, service, strategy, updates} = preview
   if (isStopped) return `would skip ${service} while it is stopped`
+
   const minAgeClause = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
   const lines = [
     `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,
@@ -131,7 +132,9 @@ export function updatePreviewText(preview: UpdatePreview): string {
       `would back up the service to ${backupTo} first, and restore that backup if rolling back to the old images is not enough`,
     )
   }
+
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
+
   const ready = updates.filter((update) => isInstallable(update))
   if (ready.length > 0) lines.push(`the last update check found ${updatesText(ready)}`)
   return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')

@@ -12,6 +12,7 @@ import {joinProse, prose} from '../../../domain/text/advice.js'
 export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]): RunReport {
   const results = tested.map((test) => {
     if (test.ok) return {target: test.target, ok: true, ...test.value}
+
     const {error, target} = test
     const reason = withoutVerdict(error.message)
     return {target, ok: false, result: verdictOfFailure(error), reason, ...failureDocument(error)}
@@ -25,6 +26,7 @@ export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]):
   }
   const lines = tested.map((test) => {
     if (test.ok) return RESTORE_TESTS.done(test.value)
+
     const {hint, message} = test.error
     const line = oneLine(`${test.target}: ${verdictOfFailure(test.error)}: ${withoutVerdict(message)}`)
     return hint === undefined ? line : prose`${line}\n  ${singleLine(hint)}`

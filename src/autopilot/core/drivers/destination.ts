@@ -297,6 +297,7 @@ export function fileCollector({onStart, paths, select}: FileQuery = {}): {
   const files: FileEntry[] = []
   function add(file: FileEntry): void {
     if (paths?.some((folder) => isWithin(file.path, folder)) === false) return
+
     const selected = select === undefined ? file : select(file)
     if (selected !== undefined) files.push(selected)
   }

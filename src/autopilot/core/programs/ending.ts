@@ -36,6 +36,7 @@ export class ProgramTimeout {
         this.expire()
       }
     }
+
     this.#timer = setInterval(check, Math.min(timeoutMs / CHECKS_PER_LIMIT, MAX_TIMER_MS))
     child.once('error', () => this.clear())
   }
@@ -58,6 +59,7 @@ export class ProgramTimeout {
 /** Stops waiting for a child process that was killed but has not exited. */
 export function abandon(child: ChildProcess): void {
   for (const stream of [child.stdin, child.stdout, child.stderr]) stream.destroy()
+
   child.unref()
   child.emit('close', child.exitCode)
 }
@@ -68,12 +70,15 @@ export function abandon(child: ChildProcess): void {
  */
 export function killProcessGroup({pid}: ChildProcess, mark: string | undefined): void {
   if (pid === undefined) return
+
   kill(-pid)
   if (mark === undefined) return
+
   // Search for remaining child processes repeatedly, because one of them might start another before it is killed.
   for (let search = 0; search < MAX_SEARCHES; search++) {
     const left = processesWith(mark)
     if (left.length === 0) return
+
     for (const remaining of left) kill(remaining)
   }
 }

@@ -51,9 +51,11 @@ export class GuestPrograms extends Service {
   /** Runs a program, and returns its output if it succeeds. */
   async run(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
     if (guest.type === 'lxc') return this.inContainer(guest, words)
+
     const ended = await this.agent.exec(guest, {command: words}, this.access.waitOptions())
     return ended.andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return ok(textOf(stdout))
+
       const lastErrors = trimmedLines(textOf(stderr)).slice(-3).join('; ')
       return fail(
         'task-failed',
@@ -73,6 +75,7 @@ export class GuestPrograms extends Service {
   private async inContainer(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
     const result = await this.onNode(guest.node, nodeCommand('runInContainer', guest.vmid, ...words))
     if (result.isOk() || result.error.kind !== 'unreachable') return result
+
     // If the container is stopped, `pct` exits with the same code that ssh uses for a failed connection.
     const status = await this.guests.status(guest).unwrapOr(undefined)
     return status === 'stopped' ? err(containerNotRunning({...guest, status})) : result

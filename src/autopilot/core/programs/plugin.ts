@@ -112,6 +112,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
 ): Promise<Result<AnswerWith<Keys>, Failure>> {
   const file = find()
   if (file.isErr()) return err(file.error)
+
   const parts: Buffer[] = []
   let bytes = 0
   let problem: string | undefined
@@ -122,6 +123,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
       stream.on('data', ({length}: Buffer | string) => {
         bytes += length
         if (bytes <= MAX_BYTES) return
+
         problem = 'the program printed more than 1 MiB'
         stream.destroy()
         stop()
@@ -159,6 +161,7 @@ async function superviseTransfer(
   child.once('exit', (code) => {
     stall.clear()
     if (code !== 0) return stop()
+
     // A plugin may exit while one of its child processes is still writing data. Wait briefly for that process, and fail
     // if it keeps running.
     stopWaiting = startTimeout(LINGER_MS, () => {
@@ -196,8 +199,10 @@ function answerOf<Keys extends z.core.$ZodShape>(
 
   const reported = z.object({error: z.string()}).safeParse(document)
   if (reported.success) return err(reported.data.error)
+
   const parsed = z.strictObject(keys).safeParse(document)
   if (parsed.success) return ok(parsed.data)
+
   const [issue] = parsed.error.issues
   const field = issue?.code === 'unrecognized_keys' ? issue.keys[0] : issue?.path.join('.')
   const known = ['error', ...Object.keys(keys)].join(', ')

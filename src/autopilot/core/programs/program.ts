@@ -126,6 +126,7 @@ class AfterMark extends Transform {
 
   override _transform(piece: Buffer, _encoding: string, done: TransformCallback): void {
     if (this.#before === undefined) return done(null, piece)
+
     this.#before = Buffer.concat([this.#before, piece])
     const at = this.#before.indexOf(`${MARK}\n`)
     if (at < 0) {
@@ -232,6 +233,7 @@ export class Programs {
     const cancel = (): void => cancelled.abort()
     const {environment, memory, signal, simulation, timeoutMs} = this
     if (signal?.aborted === true) cancel()
+
     signal?.addEventListener('abort', cancel)
     try {
       return await work(
@@ -261,6 +263,7 @@ export class Programs {
   start(program: Program, hasFixedLimit = false): Running {
     const action = this.simulation() && sshAction(program)
     if (action === undefined) return this.#spawn(program, hasFixedLimit)
+
     const refusal = notSimulated(action)
     // Simulate a failed SSH connection with a dummy process that exits with an error. A real process is needed, because
     // callers use its streams.
@@ -292,6 +295,7 @@ export class Programs {
       problem = `the shell of ${host?.destination} printed more than 1 MiB before ${command} started`
       child.kill('SIGKILL')
     }
+
     const afterBanner = host === undefined ? undefined : stdout.pipe(new AfterMark(onFlood))
     if (afterBanner !== undefined) {
       Object.defineProperty(child, 'stdout', {value: afterBanner})
@@ -340,12 +344,15 @@ export class Programs {
       })
     })
     if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
+
     let dying: NodeJS.Timeout | undefined
     const stop = (): void => {
       killProcessGroup(child, mark && `AUTOPILOT_PROGRAM=${mark.AUTOPILOT_PROGRAM}`)
       dying ??= setTimeout(abandon, DYING_MS, child)
     }
+
     if (signal?.aborted === true) stop()
+
     signal?.addEventListener('abort', stop)
     void ended.then(() => {
       clearTimeout(dying)
@@ -390,6 +397,7 @@ export class Programs {
     child.stdin.end(input)
     const end = await ended
     if (left < 0) return fail('task-failed', `${program.command} printed more than ${mostBytes} bytes`)
+
     const failed = failureOfProgram(program, end, accepted)
     return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
   }
@@ -445,6 +453,7 @@ export function failureOfProgram(
 ): Failure | undefined {
   if (refusal !== undefined) return refusal
   if (code !== undefined && accepted.includes(code)) return undefined
+
   const where = host === undefined ? '' : ` on ${host.destination}`
   const onHost = host === undefined ? runOn('this-computer') : runOn('host', host.destination)
   if (notFound || (host !== undefined && code === 127)) {
@@ -460,6 +469,7 @@ export function failureOfProgram(
   if (causeLine !== undefined) {
     return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
   }
+
   if (hasStalled === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(

@@ -88,6 +88,7 @@ export function startMeter(description: Pass = {}, transfer = currentTransfer())
   return {
     set(bytes, totalBytes = pass.totalBytes) {
       if (transfer !== undefined) transfer.movedBytes += Math.max(0, bytes - pass.bytes)
+
       pass.bytes = bytes
       pass.totalBytes = totalBytes
     },

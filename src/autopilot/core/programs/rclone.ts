@@ -128,17 +128,21 @@ export class RcloneRemotes {
   #add(address: string): void {
     const [, name, inline = ''] = /^(:?[^,/:]+)((?:,(?:"[^"]*"|'[^']*'|[^"',:])*)*):/.exec(address) ?? []
     if (name === undefined || this.#remotes.has(name)) return
+
     const section = this.#sections().find((text) => SECTION.exec(text)?.[1] === name) ?? ''
     const options = new Map(name.startsWith(':') ? [['type', name.slice(1)]] : [])
     for (const [, key = '', value = ''] of section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)) {
       options.set(key, value.trim())
     }
+
     for (const [key, value] of Object.entries(this.variables)) {
       if (this.#isOptionOf(name, key)) options.set(key.slice(prefixOf(name).length).toLowerCase(), value)
     }
+
     for (const [, key = '', value = 'true'] of inline.matchAll(/,(\w+)(?:=("[^"]*"|'[^']*'|[^,]*))?/g)) {
       options.set(key, value.replace(/^(["'])(.*)\1$/, '$2'))
     }
+
     this.#remotes.set(name, options)
 
     const flag = (option: string): string => `RCLONE_${options.get('type') ?? ''}_${option}`.toUpperCase()

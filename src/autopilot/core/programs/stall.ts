@@ -50,6 +50,7 @@ export class StallWatch {
 
   #stop(): void {
     if (this.isStalled) return
+
     this.isStalled = true
     this.onStall()
   }

@@ -54,6 +54,7 @@ export async function* splitRecords(chunks: Chunks, separator: string): AsyncGen
     records[0] = rest + records[0]!
     rest = records.pop()!
     if (rest.length > 2 ** 27) throw new Error('a record in the data stream is too long')
+
     yield* records
   }
 

@@ -27,6 +27,7 @@ export type LinuxWork = keyof typeof LINUX_WORK
 /** Fails with `not-supported` unless the operating system is Linux. */
 export function checkLinux(platform: NodeJS.Platform, work: LinuxWork = 'backup'): Result<void, Failure> {
   if (platform === 'linux') return ok()
+
   const name = SYSTEM_NAMES[platform] ?? platform
   const {hint, reason} = LINUX_WORK[work]
   return fail('not-supported', `${reason}, and this machine runs ${name}`, {hint})
@@ -49,6 +50,7 @@ export async function checkThisMachine(platform: NodeJS.Platform, programs: Prog
  */
 export async function checkTar(programs: Programs, host?: RemoteHost): Promise<Result<void, Failure>> {
   if (host !== undefined && programs.simulation() !== undefined) return ok()
+
   // Some builds of BusyBox reject the option, and exit with 1.
   const version = await programs.run({command: 'tar', args: ['--version'], host}, {accepted: [0, 1]})
   const isUnusable = version.match(

@@ -68,6 +68,7 @@ export class ByteReader {
       if (this.#chunk.length === 0) {
         const next = await this.#source.next()
         if (next.done === true) throw new Error('a file in the archive is truncated')
+
         this.#chunk = next.value
       }
 
@@ -95,6 +96,7 @@ export async function* readEntries(chunks: Chunks): AsyncGenerator<{entry: TarEn
 
   for await (const piece of pieces) {
     if (piece.kind !== 'header') continue
+
     const reader = new ByteReader(contents(piece.header.storedBytes))
     const entry = entryOf(piece.header, piece.bytes.subarray(-BLOCK))
     const extents = piece.header.sparseBytes === undefined ? undefined : await readExtents(reader, entry.size)
@@ -117,6 +119,7 @@ function entryOf(header: TarHeader, block: Buffer): TarEntry {
   const type = TYPES.find((known) => known === header.type)
   const mtime = records.get('mtime') ?? String(header.modifiedAt)
   if (type === undefined || !/^-?\d{1,19}(?:\.\d{1,9})?$/.test(mtime)) throw new Error('invalid tar header')
+
   const attributes = [...records].filter(([key]) => /^(?:SCHILY\.(?:xattr|acl)|RHT)\./.test(key))
   const field = (offset: number): number => integer(numberAt(block, offset, 8))
   return {
@@ -138,11 +141,13 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
   const numbers: number[] = []
   for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0);) {
     for await (const part of reader.take(BLOCK)) rest += Buffer.from(part).toString('latin1')
+
     const lines = rest.split('\n')
     rest = lines.pop()!
     if (lines.length === 0 || numbers.length > 2 * MAX_EXTENTS) {
       throw new Error('a sparse file has too many holes to be read from the archive')
     }
+
     numbers.push(...lines.map((line) => integer(line)))
   }
 
@@ -150,6 +155,7 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
   return Array.from({length: numbers[0]!}, (_, index) => {
     const [offset, length] = [numbers[1 + 2 * index]!, numbers[2 + 2 * index]!]
     if (offset < end || offset + length > size) throw new Error('the archive has a damaged sparse file')
+
     end = offset + length
     return [offset, length]
   })
@@ -160,6 +166,7 @@ function integer(value: number | string): number {
   if (!Number.isSafeInteger(number) || number < 0) {
     throw new Error('a tar header in the archive contains an invalid number')
   }
+
   return number
 }
 

@@ -99,6 +99,7 @@ export class TarSplitter {
     while (offset < data.length) {
       const piece = this.#pieceAt(data, offset)
       if (piece === undefined) break
+
       pieces.push(piece)
       offset += piece.bytes.length
     }
@@ -146,6 +147,7 @@ export class TarSplitter {
       if (checksumOf(data, offset) !== numberAt(data, offset + CHECKSUM_OFFSET, 8)) {
         throw new Error('invalid tar header')
       }
+
       const flag = String.fromCodePoint(data[offset + TYPE_OFFSET]!)
       const body = offset + BLOCK
       if (!EXTENSIONS.includes(flag)) {
@@ -223,6 +225,7 @@ function readRecords(data: Buffer, start: number, size: number, records: Map<str
     const isInside = length > 0 && offset + length <= start + size
     const match = isInside ? /^\d+ ([^=]*)=(.*)\n$/s.exec(data.toString('latin1', offset, offset + length)) : null
     if (match === null) throw new Error('invalid pax record')
+
     records.set(match[1]!, match[2]!)
     offset += length
   }
@@ -266,6 +269,7 @@ function validSize(value: number | string): number {
 function checksumOf(data: Buffer, start: number): number {
   let sum = 8 * 0x20
   for (let index = 0; index < BLOCK; index++) sum += data[start + index]!
+
   for (let index = 0; index < 8; index++) sum -= data[start + CHECKSUM_OFFSET + index]!
   return sum
 }
@@ -286,6 +290,7 @@ export async function* withoutProcessIds(chunks: Chunks, onHeader?: (header: Tar
   for await (const chunk of chunks) {
     const parts = splitter.split(chunk).map((piece) => {
       if (piece.kind !== 'header') return piece.bytes
+
       onHeader?.(piece.header)
       return piece.header.sparseBytes === undefined ? piece.bytes : withFixedPlaceholder(piece.bytes)
     })
@@ -304,10 +309,12 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
   const size = numberAt(blocks, SIZE_OFFSET, 12)
   const text = blocks.toString('latin1', BLOCK, BLOCK + size)
   if (blocks.length !== 2 * BLOCK + padded(size)) return blocks
+
   const records: string[] = []
   for (let offset = 0; offset < size && text[offset] !== '\0'; offset += records.at(-1)!.length) {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
   }
+
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
   // For a sparse file, the pax `path` record holds only a dummy name that contains tar's process ID. Drop the record to

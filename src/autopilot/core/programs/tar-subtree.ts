@@ -29,7 +29,9 @@ export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}
     if (newName !== undefined) {
       return withRecords(bytes, {[sparseBytes === undefined ? 'path' : 'GNU.sparse.name']: `.${newName}`})
     }
+
     if (!isWithin(file, root)) return type === 'directory' && isWithin(root, file) ? bytes : undefined
+
     const newTarget = type === 'link' ? newNames.get(absoluteName(link)) : undefined
     if (newTarget === undefined) return bytes
     return newTarget === file ? undefined : withRecords(bytes, {linkpath: `.${newTarget}`})
@@ -43,6 +45,7 @@ export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}
       if (piece.kind === 'header') {
         const header = select(piece.bytes, piece.header)
         if (header === undefined) continue
+
         kept.push(header)
         missingBytes = padded(piece.header.storedBytes)
       } else if (missingBytes > 0) {
@@ -55,5 +58,6 @@ export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}
   }
 
   if (!splitter.isComplete) throw new Error(splitter.defect ?? 'the end of the archive is missing')
+
   yield Buffer.alloc(2 * BLOCK)
 }

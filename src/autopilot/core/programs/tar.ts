@@ -207,6 +207,7 @@ export class TarListing {
   async *through(chunks: Chunks): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       if (this.#error === undefined) await this.#read(chunk).catch((error: Error) => (this.#error = error))
+
       yield chunk
     }
 
@@ -228,6 +229,7 @@ export class TarListing {
       if (piece.kind === 'header') this.#entry = new EntryReader(piece.header)
       else if (piece.kind === 'contents') this.#entry?.update(piece.bytes)
       if (this.#entry?.missingBytes !== 0) continue
+
       const file = this.#entry.end()
       this.#entry = undefined
       this.files++
@@ -315,13 +317,16 @@ class SparseContents {
 
   update(data: Uint8Array): void {
     if (this.#pieces !== undefined) return this.#add(data)
+
     this.#map = Buffer.concat([this.#map, data])
     const lines = this.#map.toString('latin1').split('\n')
     const count = Number(lines[0])
     if (lines.length <= 1 + 2 * count) return
+
     const length = lines.slice(0, 1 + 2 * count).join('\n').length + 1
     const end = padded(length)
     if (this.#map.length < end) return
+
     this.#pieces = Array.from({length: count}, (_, index) => ({
       offset: Number(lines[1 + 2 * index]),
       size: Number(lines[2 + 2 * index]),
@@ -338,6 +343,7 @@ class SparseContents {
     while (rest.length > 0) {
       const piece = this.#pieces?.find(({offset, size}) => this.#at < offset + size)
       if (piece === undefined) return
+
       this.#skipTo(piece.offset)
       const part = rest.subarray(0, piece.offset + piece.size - this.#at)
       this.take(part)

@@ -68,6 +68,7 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
   if (steps.length === 0) {
     return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
   }
+
   return ok(steps.map((step) => stepRow(step)))
 }
 

@@ -19,6 +19,7 @@ export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   if (reason === 'not-connected' || reason === 'lost') {
     return alert('service_down', monitored('api'), clusterUnreachableText(String(message)))
   }
+
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
   if (kind !== 'node-offline' || node === undefined) return undefined
   return alert('node_down', monitored('node', node), `${node} is offline`)
@@ -50,9 +51,11 @@ export function causeOfStep(
  */
 function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined
+
   const {kind, reason, storage} = step.result ?? {}
   const isUnreachable = kind !== undefined && isUnreachableFailure(failure(kind, '', {details: {reason}}))
   if (step.outcome === 'failed' && !isUnreachable) return reportedOutage(step)?.name
+
   const needed = [step.service, ...(typeof storage === 'string' ? [monitored('storage', storage).name] : [])]
   const results = health.last()
   return reportedOutage(step)?.name ?? needed.map((name) => results.get(name)?.cause?.name).find(Boolean)

@@ -15,6 +15,7 @@ export function restoreOutput(restore: Pick<RestoreResult, 'backup' | 'safetyCop
 /** Returns a recorded step as `autopilot runs RUN` and the HTTP API give it, with `createdAt` for each backup. */
 export function stepOutput(step: StepRow): Omit<StepRow, 'result'> & {readonly result?: object | undefined} {
   if (step.result === undefined) return step
+
   const {plan, restored} = step.result
   const result = {
     // Backups, copies and rollbacks have their time in the same field as restores.

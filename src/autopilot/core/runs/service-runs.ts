@@ -120,6 +120,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : []) {
         if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
       }
+
       state.addRun(run, this.kind, names)
       ignoreFailure(state.lock(run, runLockName(run)), 'nobody else knows the new run yet')
       return run
@@ -135,6 +136,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     if (steps.length === 0) {
       return fail('not-found', `run "${run}" not found`, {hint: prose`To list runs: ${homelab`autopilot runs`}`})
     }
+
     const expired = options.isScheduled === true && this.isTooLate?.(run) ? missedIn(steps) : []
     const open = steps.filter((step) => isOpen(step) && !expired.includes(step)).map(({service}) => service)
     const targets = this.targets(open)
@@ -183,12 +185,14 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
         // The guest may have moved to another node.
         const checked = this.autopilot.health.last().get(name)
         if (checked?.kind === 'node' && checked.state === 'down') continue
+
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
         this.autopilot.outbox.queue({event: 'service_recovered', name, body})
       }
 
       if (steps.every((step) => !isOpen(step))) state.endRun(run)
+
       state.unlock(run, runLockName(run))
     })
     return {run, results}
@@ -206,6 +210,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     return results.map((result) => {
       const value = result.ok ? update(result.value, result.target) : undefined
       if (value === undefined) return result
+
       this.autopilot.state.setProgress(run, result.target, value)
       return {target: result.target, ok: true, value}
     })
@@ -214,6 +219,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     if (missedIn(steps).length === 0) return
+
     const retry = nextStep('To retry', homelab`autopilot resume ${run}`)
     const willRetry = isScheduled && !this.isTooLate?.(run)
     const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'
@@ -252,6 +258,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     const {outbox, state} = this.autopilot
     const dockerHost = state.lastStep<RunKind>(service, this.kind, run)?.result?.dockerHost
     if (dockerHost === undefined) return
+
     const {name} = monitored('docker', dockerHost)
     if (state.messages.isOpen('health', name)) {
       outbox.queue({event: 'service_recovered', name, body: `the ${this.kind} of ${service} succeeded`})
@@ -269,6 +276,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   private queueAlert(run: string, name: string, notice: Notice): void {
     const {outbox} = this.autopilot
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
+
     const {hint = '', message} = notice.failure
     const {explanations, step} = alertAdvice(hint)
     outbox.queue({
@@ -289,6 +297,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       while (started.isErr()) {
         await timing.sleep(LOCK_POLL_MS, options.signal)
         if (options.signal.aborted) return err(this.interrupted(name, started.error))
+
         started = state.startStep(run, name, options.parent)
       }
     }
@@ -319,10 +328,12 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     let last = ''
     const onPhase = (text: string): void => {
       if (text === last) return
+
       last = text
       state.addPhase(run, name, text.replace(/^[^:]+: /, ''))
       options.onPhase?.(text)
     }
+
     const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
     const result = worked.mapErr((failed) =>
       options.signal.aborted ? this.interrupted(name, failed) : withNamesake(failed, state.guests(), name),

@@ -69,6 +69,7 @@ export class Transfers {
         const isCurrent = Date.now() - fs.statSync(file).mtimeMs < OBSOLETE_MS
         const [holder = ''] = path.basename(file).split('+')
         if (isCurrent && isAlive(holder)) return parseList<TransferStatus>(fs.readFileSync(file, 'utf8'))
+
         fs.rmSync(file)
       } catch {
         // A transfer deletes its progress file when it ends, so the file may already be gone.
@@ -81,6 +82,7 @@ export class Transfers {
   #files(): string[] {
     const {progressFolder: folder} = this.#context
     if (folder === undefined || !fs.existsSync(folder)) return []
+
     const names = fs.readdirSync(folder).filter((name) => name.endsWith('.json'))
     return names.map((name) => path.join(folder, name))
   }
@@ -88,15 +90,18 @@ export class Transfers {
   #end(transfer: Transfer): void {
     this.#active.delete(transfer)
     if (this.#active.size > 0) return
+
     clearInterval(this.#timer)
     this.#timer = undefined
     if (this.#sampleCount > 0) this.#context.onProgress?.([])
     if (this.#sampleCount >= SAMPLES_PER_WRITE) this.#share([])
+
     this.#sampleCount = 0
   }
 
   #statusOf({passes: [pass], phase}: Transfer, {action, expectedBytes, name}: TransferLabel): TransferStatus {
     if (pass === undefined) return {name, action: phase ?? action}
+
     const {bytes} = pass
     const latest = {at: this.#context.timing.now(), bytes}
     const samples = [...(this.#samples.get(pass) ?? []), latest].slice(-RATE_SAMPLES)
@@ -109,6 +114,7 @@ export class Transfers {
     const totalBytes = pass.totalBytes ?? expectedBytes
     // Once a transfer exceeds its estimated size, the remaining time is unknown.
     if (!totalBytes || bytes > totalBytes) return status
+
     const isEstimate = pass.totalBytes === undefined || pass.isEstimate === true
     const remainingSeconds = bytesPerSecond ? Math.ceil((totalBytes - bytes) / bytesPerSecond) : undefined
     return {...status, totalBytes, isEstimate, ...defined({remainingSeconds})}
@@ -117,6 +123,7 @@ export class Transfers {
   #share(statuses: readonly TransferStatus[]): void {
     const {progressFolder: folder, state} = this.#context
     if (folder === undefined) return
+
     const file = path.join(folder, `${state.holder}+${this.#id}.json`)
     try {
       if (statuses.length === 0) {

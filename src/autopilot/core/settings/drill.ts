@@ -20,10 +20,13 @@ export function inDependencyOrder(names: readonly string[], services: readonly D
   const visited = new Set<string>()
   const add = (name: string): void => {
     if (visited.has(name)) return
+
     visited.add(name)
     for (const needed of known.get(name) ?? []) add(needed)
+
     ordered.add(name)
   }
+
   for (const name of names) add(name)
   return [...ordered]
 }
@@ -151,6 +154,7 @@ function timeLimitText(report: DrillReport): string {
 function nextSteps(steps: readonly DrillRow[]): string[] {
   const lines = steps.flatMap(({hint, step}) => {
     if (!hint) return []
+
     const block = String(hint)
       .split(/[\n\r]+/)
       .map((line) => `    ${line}`)

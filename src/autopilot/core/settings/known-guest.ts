@@ -93,8 +93,10 @@ export function livingGuest(guests: readonly KnownGuest[], name: string): KnownG
 export function withNamesake(failed: Failure, guests: readonly KnownGuest[], service: string): Failure {
   const deleted = guests.find((guest) => guest.isGone && !guest.isForgotten && guest.service === service)
   if (deleted?.name === undefined || livingGuest(guests, service) !== undefined) return failed
+
   const living = guests.find(({isGone, name}) => !isGone && name === deleted.name)
   if (living === undefined) return failed
+
   const note = `The service ${service} is a deleted guest. For ${guestLabel(living)}, use the name ${living.listedAs ?? living.service}`
   return {...failed, hint: failed.hint === undefined ? note : prose`${note}. ${failed.hint}`}
 }
@@ -160,6 +162,7 @@ function entryOf(guest: SeenGuest, before: readonly KnownGuest[]): KnownGuest | 
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
   const current = entries.filter(({isGone}) => !isGone)
   if (isNameUnknown(guest)) return current[0]
+
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
@@ -186,6 +189,7 @@ function withServiceNames(
     // that config validation reports it.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
+
   const listedNames = listed.flatMap(({name, storedAs = name}) => [name, storedAs])
   const taken = new Set([...compact(guests.map(({service}) => service)), ...listedNames])
   const named = guests.map((guest): KnownGuest => {

@@ -60,6 +60,7 @@ export function serviceHost({host, runsOn}: ServiceSettings): string | undefined
 export function repositoryHost(repository: string): string | undefined {
   const [, scheme = '', rest = ''] = /^(s3|sftp|rest):(.*)$/.exec(repository) ?? []
   if (scheme === '') return undefined
+
   const [, host = ''] = /^(?:\w+:)?(?:\/\/)?(?:[^/@]*@)?(\[[^\]]+\]|[^/:]+)/.exec(rest) ?? []
   return host.replace(/^\[|\]$/g, '')
 }

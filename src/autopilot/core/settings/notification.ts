@@ -183,6 +183,7 @@ const visible = (text: string): string => text.replaceAll(/(?!\n)[\p{Cc}\p{Cf}\p
 export function titleOf(group: readonly Notification[]): string {
   const [first] = group
   if (first === undefined) return ''
+
   const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
   const title = first.title ?? EVENTS[first.event].title
   const state = first.phase === 'unstable' ? 'unstable' : title
@@ -203,6 +204,7 @@ export function nameList(names: readonly string[]): string {
 function textOf(group: readonly Notification[]): string {
   const [first, ...others] = group
   if (first === undefined || others.length === 0) return first?.text ?? ''
+
   const shared = trimmedLines(first.text).filter(
     (line) => line !== first.nextStep && others.every(({text}) => text.includes(line)),
   )

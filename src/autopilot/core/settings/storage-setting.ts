@@ -23,6 +23,7 @@ export function pinnedSetting(backup: BackupSettings, service: ServiceSettings):
 
   const {storage} = backup
   if (storage === undefined || namesServerOrPath(backup)) return undefined
+
   const edit =
     'To follow the Proxmox jobs, replace backup.storage in the config file with backup.fallback_storage, and set it to the storage for guests without a job'
   return {key: 'backup.storage', storage, edit}

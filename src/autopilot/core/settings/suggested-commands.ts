@@ -27,6 +27,7 @@ function withFlag(words: readonly Token[], flag: string, ...values: readonly str
   const [program, topic, command = ''] = words
   if (program !== 'homelab' || topic !== 'autopilot' || NEEDS_NO_FILE.has(command)) return words
   if (words.some((word) => typeof word === 'string' && word.split('=')[0] === flag)) return words
+
   // What follows a pipe or a redirection is not ours.
   const end = words.findIndex((word) => typeof word !== 'string' && /^[|>]/.test(word.syntax))
   return words.toSpliced(end === -1 ? words.length : end, 0, flag, ...values)

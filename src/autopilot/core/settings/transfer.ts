@@ -27,6 +27,7 @@ export interface TransferStatus extends Pick<TransferLabel, 'action' | 'name'> {
 export function transferText(status: TransferStatus): string {
   const {bytes, bytesPerSecond, isEstimate, remainingSeconds, totalBytes} = status
   if (bytes === undefined) return ''
+
   const total = totalBytes === undefined ? '' : ` of ${isEstimate === true ? '~' : ''}${formatSize(totalBytes)}`
   const parts = [`${formatSize(bytes)}${total}`]
   if (bytesPerSecond !== undefined) parts.push(`${formatSize(bytesPerSecond)}/s`)

@@ -26,6 +26,7 @@ export function replacedVolumes(before: readonly ComposeMount[], now: readonly C
   for (const {destination, path, service} of gone) {
     const successor = added.find((mount) => mount.service === service && mount.destination === destination)
     if (successor === undefined || replaced.has(path)) continue
+
     replaced.set(path, successor.path)
     // Each container of a scaled service has its own anonymous volume.
     added = added.filter((mount) => mount.path !== successor.path)

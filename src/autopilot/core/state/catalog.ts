@@ -80,6 +80,7 @@ export class Catalog {
   scan(target: BackupTarget): Scan | undefined {
     const row = this.#scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
+
     const repeated = this.#repeatedScans.get(target.name)
     // Use the backup listing in memory only if its database row is unchanged. A changed row means that another process
     // has stored a newer listing.
@@ -162,6 +163,7 @@ export class Catalog {
   *eachReplica(target: BackupTarget): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
+
     // The address and disk ID are empty if a backup was recorded before its destination could be listed.
     const sql = `select replica from replicas where service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
@@ -333,6 +335,7 @@ function observationsOf(scan: Scan | undefined): Observation[] {
  */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0
+
   const read = observations[lastRead]
   return read?.kind === 'read' && read.checksum !== undefined ? Math.max(0, lastRead - KEPT_OBSERVATIONS) : 0
 }

@@ -49,6 +49,7 @@ export class DaemonRecords {
       this.#unlock()
       // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
       if (!String(error).includes('database is locked')) return ok(undefined)
+
       const [other] = this.#running()
       if (other !== undefined) return alreadyRunning(other)
       return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
@@ -62,6 +63,7 @@ export class DaemonRecords {
     return this.database.transaction(() => {
       const [other] = this.#running()
       if (other !== undefined) return alreadyRunning(other)
+
       this.database.run('delete from daemons')
       this.database.put('daemons', {holder: processIdentity(this.processId)})
       return ok(undefined)

@@ -61,6 +61,7 @@ export class Database {
     const opened = openOnDisk(file, module, onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback)
     if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
     if (onFallback === undefined) return err(opened.error)
+
     onFallback(opened.error.message)
     return ok(new Database(file, module, openTemporary(module, opened.error.message), onFallback))
   }
@@ -147,12 +148,15 @@ export class Database {
   /** Returns to the database file if it works again, and discards the temporary database. */
   reconnect(): void {
     if (!this.isTemporary) return
+
     const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
     if (opened.isErr()) return
+
     const disk = opened.value.sqlite
     try {
       // A file can be opened even if a table is missing or the disk is full, so test both.
       for (const table of tablesOf(this.connection.sqlite)) disk.exec(`select 1 from ${table} limit 1`)
+
       disk.exec(`pragma user_version = ${SCHEMA_VERSION}`)
       disk.exec(`pragma busy_timeout = ${BUSY_MS.withFallback}`)
     } catch {
@@ -175,6 +179,7 @@ export class Database {
       this.#statements.set(sql, statement)
       return use(statement)
     }
+
     return this.#isInTransaction ? callSqlite(attempt) : this.#withFallback(() => callSqlite(attempt))
   }
 
@@ -183,6 +188,7 @@ export class Database {
       return work()
     } catch (error) {
       if (!(error instanceof SqliteError) || this.onFallback === undefined || this.isTemporary) throw error
+
       const outage = `cannot use ${this.file}: ${textOf(error)}`
       this.close()
       this.connection = openTemporary(this.module, outage)
@@ -240,6 +246,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
     sqlite.exec(`pragma busy_timeout = ${busyMs}`)
     return sqlite
   }
+
   let sqlite: Sqlite | undefined
   try {
     fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
@@ -286,6 +293,7 @@ function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
   } catch (error) {
     // Only SQLITE_CORRUPT and SQLITE_NOTADB mean damage. A full disk or missing permissions do not.
     if (/malformed|not a database/.test(textOf(error))) return 'damaged'
+
     throw error
   }
 }
@@ -293,6 +301,7 @@ function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
 function moveDamagedFile(file: string): string {
   const movedTo = `${file}.damaged-${new Date().toISOString().replaceAll(/[:.]/g, '-')}`
   for (const suffix of ['-wal', '-shm']) fs.rmSync(file + suffix, {force: true})
+
   fs.renameSync(file, movedTo)
   return movedTo
 }
@@ -307,10 +316,13 @@ function ensureSchema(sqlite: Sqlite, file: string, connect: () => Sqlite): stri
     // Another process may have done the work while this one waited for the lock.
     const version = versionOf(sqlite)
     if (version >= SCHEMA_VERSION) return undefined
+
     const copy = version === 0 ? undefined : `${file}.v${version}`
     if (copy !== undefined) saveCopy(connect, copy)
+
     sqlite.exec('pragma defer_foreign_keys = on')
     for (const table of tablesOf(sqlite)) sqlite.exec(`drop table "${table}"`)
+
     sqlite.exec(`${SCHEMA} pragma user_version = ${SCHEMA_VERSION}`)
     return copy
   })

@@ -83,9 +83,11 @@ export class HealthRecords {
   /** Writes the buffered check results to the database. */
   flush(): void {
     if (this.#batch.length === 0) return
+
     this.database.transaction(() => {
       for (const result of this.#batch) {
         if (confirms(result.health, this.#recorded(result.health))) this.#saveState(result.health)
+
         this.#saveHistory(result)
       }
     })
@@ -180,8 +182,10 @@ export class HealthRecords {
    */
   #saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
     if (state === 'maintenance' || state === 'stopped' || state === 'unknown' || state === 'unreachable') return
+
     const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
     if (row === undefined) return
+
     const id = Number(row['id'])
     this.database.run('insert or replace into results values (?, ?, ?)', time, id, responseMs ?? null)
     const sql = `insert into hours values (?, ?, 1, ?, ?) on conflict do update set
@@ -196,6 +200,7 @@ export class HealthRecords {
   #prune(now: number): void {
     const hour = startOfHour(now)
     if (hour === this.#prunedHour) return
+
     this.database.run('delete from results where time < ?', now - RESULTS_MS)
     this.database.run('delete from hours where hour < ?', now - HOURS_MS)
     this.#prunedHour = hour

@@ -186,6 +186,7 @@ export class Messages {
       const row = this.database.get(sql, subject, channel)
       return row && notificationOf(row)
     }
+
     return defined({sent: last('is not null'), waiting: last('is null')})
   }
 
@@ -243,6 +244,7 @@ export class Messages {
     const sql = 'update outbox set not_before = ?, holder = ? where channel = ? and id = ?'
     const self = due.length === 0 ? null : processIdentity(this.processId)
     for (const {channel, id} of due) this.database.run(sql, until, self, channel, id)
+
     this.database.run('delete from outbox where coalesce(sent_at, created_at) < ?', now - KEPT_MS)
     return due
   }

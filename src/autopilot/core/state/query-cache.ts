@@ -10,6 +10,7 @@ export class QueryCache {
    */
   get<T>(dataVersion: number, tables: readonly string[], query: string, read: () => T): T {
     if (dataVersion !== this.#dataVersion) this.clear()
+
     this.#dataVersion = dataVersion
     const names = tables.join()
     const results = this.#results.get(names) ?? new Map<string, unknown>()

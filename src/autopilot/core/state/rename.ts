@@ -15,7 +15,9 @@ export function renameRecords(database: Database, from: string, to: string): voi
   }
 
   for (const table of CATALOG_TABLES) database.run(`delete from ${table} where service = ?`, to)
+
   for (const table of [...CATALOG_TABLES, 'steps', 'updates', 'sightings', 'outbox']) move(table, 'service')
+
   const sql =
     "update findings set finding = json_set(finding, '$.service', service) where service = ? and json_valid(finding)"
   database.run(sql, to)

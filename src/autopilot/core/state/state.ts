@@ -126,9 +126,11 @@ export class AutopilotState implements ValueStore {
    */
   reconnect(): void {
     if (!this.isTemporary) return
+
     const daemon = this.database.get('select * from daemons')
     this.database.reconnect()
     if (this.outage !== undefined) return
+
     this.transaction(() => {
       // Runs that ended during the outage could not release their locks in the file.
       this.database.run('delete from locks where holder = ?', this.holder)
@@ -194,6 +196,7 @@ export class AutopilotState implements ValueStore {
     return this.database.transaction(() => {
       for (const service of services) this.database.run('delete from steps where run = ? and service = ?', run, service)
       if (this.steps(run).length > 0) return true
+
       this.database.run('delete from locks where run = ?', run)
       this.database.run('delete from runs where id = ?', run)
       return false
@@ -541,9 +544,11 @@ export class AutopilotState implements ValueStore {
   #lock(run: string, service: string): Result<void, Failure> {
     const free = this.checkUnlocked(service)
     if (free.isErr()) return free
+
     for (const {holder: lockHolder} of this.database.all('select distinct holder from locks')) {
       if (!isAlive(String(lockHolder))) this.database.run('delete from locks where holder = ?', lockHolder ?? null)
     }
+
     this.database.put('locks', {service, run, holder: this.holder})
     return ok(undefined)
   }

@@ -18,6 +18,7 @@ export function withStoredAdvice(record: object): StoredAdvice {
 export function withAdvice<T extends object>(stored: T): T {
   const {$advice: listed, ...record} = stored as StoredAdvice
   if (listed === undefined) return stored
+
   const known = new Map(listed.map(({field, parts}) => [`${field} ${String(new Advice(parts))}`, new Advice(parts)]))
   return JSON.parse(JSON.stringify(record), (field, value: unknown) =>
     typeof value === 'string' ? (known.get(`${field} ${value}`) ?? value) : value,

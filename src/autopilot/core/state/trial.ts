@@ -20,11 +20,13 @@ export function trackTrial(
 ): void {
   const recorded = () => database.get('select simulator, since from trials')
   if (recorded()?.['simulator'] === simulator) return
+
   database.transaction(() => {
     // Read the row again inside the transaction, because another process might have just changed it.
     const trial = recorded()
     if (trial?.['simulator'] === simulator) return
     if (trial !== undefined) forgetTrial(database, onHosts, Number(trial['since']))
+
     database.run('delete from trials')
     if (simulator !== undefined) database.run('insert into trials values (?, ?)', simulator, now)
   })
@@ -47,14 +49,17 @@ function forgetTrial(database: Database, onHosts: readonly string[], since: numb
   for (const table of ['scans', 'findings', 'histories']) {
     database.run(`delete from ${table} where service ${IN_NAMES}`, names)
   }
+
   database.run(`delete from runs where id ${IN_NAMES} and id not in (select run from steps)`, runs)
   for (const table of ['updates', 'sightings']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
+
   database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)
   database.run(`delete from subjects where name ${IN_NAMES}`, names)
   database.run(`delete from outbox where service ${IN_NAMES} and created_at >= ? and sent_at is null`, names, since)
 
   const health = `select id from health where kind = 'service' and key ${IN_NAMES}`
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
+
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates')
   // Delete the records of the simulated guests. Keep those marked `isGone`: they may be real guests, which seemed to

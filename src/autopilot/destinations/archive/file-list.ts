@@ -34,6 +34,7 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
     // error would be reported as a malformed archive.
     await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
   }
+
   return {
     listing: new TarListing(async (entry) => {
       batch += `${JSON.stringify(entry)}\n`
@@ -42,6 +43,7 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
     async finish() {
       await flush()
       if (writeError !== undefined) throw writeError
+
       await file.sync()
       return sealer.end()
     },

@@ -66,6 +66,7 @@ export function isOutOfSpace(error: unknown): boolean {
 
 function failureOf(at: ServiceFolder, action: string, error: unknown): Failure {
   if (error instanceof StreamFailure) return error.failure
+
   const address = addressOf(at)
   if (codeOf(error) === 'EFBIG') {
     return failure('no-capacity', `the disk of ${address} cannot store a file this large: FAT limits files to 4 GiB`, {

@@ -92,6 +92,7 @@ export function readManifest(
     const {signature, ...signed} = JSON.parse(folder.readText(file, MAX_BYTES)) as Record<string, unknown>
     const manifest = manifestSchema.safeParse(signed).data
     if (manifest === undefined || `${idOf(manifest)}.json` !== file) return undefined
+
     const trust = key?.check(signed, signature) ?? 'unsigned'
     // Treat a manifest that names a different service as unsigned. Otherwise, one service's signed backup could be
     // passed off as another's.
@@ -143,6 +144,7 @@ export function fingerprintOf(folder: SharedFolder, archive: string): string {
 export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): string | undefined {
   const {archive, storedBytes, trust} = manifest
   if (trust === 'changed') return `the manifest of backup ${idOf(manifest)} has changed since it was written`
+
   const stats = folder.stat(archive)
   if (stats === undefined) return `${archive} is gone`
   if (!stats.isFile()) return `${archive} is not a regular file`

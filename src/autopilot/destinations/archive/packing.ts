@@ -31,6 +31,7 @@ export async function availableCompression(
   programs: Programs,
 ): Promise<Compression> {
   if (compression === 'none' || fallbackCompression === undefined) return compression
+
   const probed = await programs.run({command: compression, args: ['--version']})
   return probed.isErr() && probed.error.kind === 'not-supported' ? fallbackCompression : compression
 }
@@ -91,6 +92,7 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
   let outputError: Error | undefined
   try {
     for await (const chunk of child.stdout) yield chunk as Buffer
+
     isDrained = true
   } catch (error) {
     // If Bun cannot start a program, reading its stdout fails with an unhelpful error. Keep that error for later,
@@ -102,9 +104,11 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
 
   const end = await ended
   if (inputError !== undefined) throw inputError
+
   const failed = failureOfProgram(program, end)
   if (failed === undefined && outputError !== undefined) throw outputError
   if (failed === undefined) return
   if (validates && isDrained && end.code !== undefined) throw new Damaged(`the archive is damaged: ${failed.message}`)
+
   throw new StreamFailure(failed)
 }

@@ -45,8 +45,10 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
           if (left <= 0) return
         }
       }
+
       return pipeToSink(at, read(0), hashPrefix, onDamage).map(() => hash.digest('hex'))
     }
+
     return {
       stream: {format, ...(isOpaque(manifest) && {isOpaque: true}), read: readUnpacked},
       archive: {
@@ -95,6 +97,7 @@ export function listFiles(
     if (formatOf(manifest) !== 'tar') {
       return fail('not-supported', `backup ${receipt.id} contains disk images, not files`)
     }
+
     const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
     const name = `${receipt.id}.files.gz`
     const listed = yield* tryInFolder(at, 'read', () =>
@@ -127,11 +130,13 @@ function manifestFor(
     if (folder === undefined || manifest === undefined) {
       throw new Damaged(`backup ${id} of ${name} not found in ${addressOf(at)}`)
     }
+
     const damage = visibleDamage(folder, manifest)
     if (damage !== undefined) throw new Damaged(damage)
     if (checksum !== undefined && manifest.sha256 !== checksum) {
       throw new Damaged(`${id} was replaced by another backup with the same ID`)
     }
+
     return manifest
   })
   return ResultAsync.fromPromise(found, (error) => error).orElse((error) => readFailure(at, error, onDamage))
@@ -151,12 +156,14 @@ function archiveReader(
   return async function* (start) {
     const folder = SharedFolder.open(at.root, storedName(at.target.service))
     if (folder === undefined) throw new Damaged(`${archive} is gone`)
+
     try {
       // The block checksums in an unsigned manifest cannot be trusted. Recompute them from the archive, and check the
       // archive's overall checksum in the same pass.
       if (seal === undefined) {
         const measured = (await sealerOf(folder.read(archive, {...options, end: storedBytes}))).end()
         if (measured.sha256 !== sha256) throw modifiedFileError(folder, archive)
+
         seal = measured.seal
       }
 
@@ -184,6 +191,7 @@ function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnD
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }
+
   return safeTry(async function* () {
     const consumed = await ResultAsync.fromThrowable(async () => sink(forward()))()
     await chunks.return()

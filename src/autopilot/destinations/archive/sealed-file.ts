@@ -106,10 +106,13 @@ export async function* readSealed(
   for await (const chunk of folder.read(name, {end: seal.bytes, chunkBytes: CHUNK_BYTES, fromMedium, memory})) {
     hash.update(chunk)
     if (offset + chunk.length > start) unchecked.push(chunk.subarray(Math.max(0, start - offset)))
+
     offset += chunk.length
     if (offset % BLOCK_BYTES !== 0 && offset < seal.bytes) continue
+
     const expected = seal.blocks[Math.ceil(offset / BLOCK_BYTES) - 1]
     if (hash.copy().digest('base64url') !== expected) throw modifiedFileError(folder, name)
+
     while (unchecked.length > 0) yield unchecked.shift()!
   }
 }

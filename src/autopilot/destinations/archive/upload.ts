@@ -60,6 +60,7 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
     if (at.disk.medium === undefined) {
       return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
     }
+
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
     const id = yield* tryInFolder(at, 'write to', () => idFor(label))
     const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, storedName(at.target.service)))
@@ -97,10 +98,12 @@ function uploadTo(context: UploadContext): Upload {
     if (!FORMAT.test(format)) {
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
     }
+
     return tryInFolder(at, 'write to', async () => {
       if (pending !== undefined) {
         await list?.close()
         for (const name of [`${pending.archive}${UNFINISHED}`, listFile]) folder.remove(name)
+
         pending = undefined
       }
 
@@ -165,6 +168,7 @@ function uploadTo(context: UploadContext): Upload {
       safeTry(async function* () {
         const written = pending
         if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
+
         const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written))
         const manifest = manifestOf(context, {...written, fileList}, summary)
         const listed = yield* tryInFolder(at, 'write to', () => publish(context, manifest))
@@ -222,10 +226,12 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
   folder.remove(`${id}.json${UNFINISHED}`)
   folder.createText(`${id}.json${UNFINISHED}`, manifestText(manifest, key))
   for (const file of files) folder.rename(`${file}${UNFINISHED}`, file)
+
   folder.flush()
 
   const replaced = options.replaces?.id
   if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
+
   // Remove any other files with this backup's ID. A replaced backup may have used a different compression, and so a
   // different file extension.
   for (const name of folder.names()) if (name.startsWith(`${id}.`) && !files.includes(name)) folder.remove(name)
@@ -271,6 +277,7 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
 function removeAbandoned({autopilot}: ServiceFolder, folder: SharedFolder, currentRun: string, id: string): void {
   for (const name of folder.names()) {
     if (!name.endsWith(UNFINISHED) || name.startsWith(`${id}.`)) continue
+
     const [, run = ''] = /Z-([^.]+)/.exec(name) ?? []
     if (isAbandoned(run, folder.stat(name)?.mtimeMs ?? 0, currentRun, autopilot)) folder.remove(name)
   }

@@ -45,6 +45,7 @@ export function writeStream(
       yield chunk
     }
   }
+
   return safeTry(async function* () {
     const output = yield* createOutput(at, draft)
     const warnings = yield* store(at, output, (sink) =>
@@ -81,9 +82,11 @@ export function copyArchive(
         `the copy of ${draft.archive} has ${formatSizeMismatch(copied.seal.bytes, source.storedBytes)}`,
       )
     }
+
     if (checksum !== undefined && copied.sha256 !== checksum) {
       return fail('check-failed', `the copy of ${draft.archive} does not match the checksum of its original`)
     }
+
     return ok(copied)
   })
 }
@@ -105,12 +108,15 @@ function resumeOutput(
   return safeTry(async function* () {
     const file = yield* tryInFolder(at, 'write to', () => folder.reopenFile(`${archive}${UNFINISHED}`))
     if (file === undefined) return ok(undefined)
+
     let isGenuine = false
     try {
       const sealer = await sealExisting(file, archive, source.storedBytes).catch(() => undefined)
       if (sealer === undefined) return ok(undefined)
+
       const expected = await source.prefixChecksum(sealer.bytes)
       if (expected.isErr()) return err(expected.error)
+
       isGenuine = expected.value === sealer.sha256
       return ok(isGenuine ? {file, sealer} : undefined)
     } finally {
@@ -141,12 +147,15 @@ function store<T>(
       }
     } catch (error) {
       if (error instanceof StreamFailure) ownError = error
+
       throw error
     }
   }
+
   return safeTry(async function* () {
     const produced = await produce(sink)
     if (produced.isOk()) await file.sync().catch((error: unknown) => (ownError ??= error))
+
     await file.close().catch((error: unknown) => (ownError ??= error))
     // If both writing and the data source failed, report the write error. The source then failed only because its
     // output was no longer read.
@@ -193,6 +202,7 @@ async function* throttled({autopilot: {signal, timing}, target}: ServiceFolder, 
       const aheadMs = startedAt + (bytes / bytesPerSecond) * 1000 - timing.now()
       if (bytesPerSecond !== Infinity && aheadMs > 0) await timing.sleep(aheadMs, signal)
       if (signal.aborted) throw new StreamFailure(failure('interrupted', 'the transfer was interrupted'))
+
       yield slice
     }
   }

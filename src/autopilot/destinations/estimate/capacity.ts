@@ -35,6 +35,7 @@ export function storageCapacities(storages: readonly NodeStorage[], estimates: r
     const found = storages.find(({node, storage}) => storage === place?.storage && node === place.node)
     const use = found?.type === 'pbs' ? pbs : vzdump
     if (found?.totalBytes === undefined || use === undefined) continue
+
     const {node, shared, storage, totalBytes, usedBytes = 0} = found
     const key = shared ? storage : `${node}/${storage}`
     const known = capacities.get(key) ?? {neededBytes: 0, availableBytes: totalBytes - usedBytes}

@@ -81,6 +81,7 @@ export class StorageEstimates {
       onStart?.(service.name)
       return this.estimate(service, isQuick)
     }
+
     const results = await fanOut(services, ({name}) => name, estimate, {parallel: 1, signal})
     const estimates = results.filter((result) => result.ok).map(({value}) => value)
     const total = totalOf(estimates)
@@ -107,6 +108,7 @@ export class StorageEstimates {
 
   async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {
     if (!estimates.some(({place}) => place !== undefined)) return []
+
     const resources = (await this.autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
     return resources.match(
       ({storages}) => storageCapacities(storages, estimates),
@@ -125,8 +127,10 @@ export class StorageEstimates {
   async #guest(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return err(pve.error)
+
     const read = await pve.value.service(GuestSizes).read(service)
     if (read.isErr()) return err(read.error)
+
     const {existing, need, node} = read.value
     const {archives, chunks, ...rest} = this.#sum(service, need, existing)
     const reads = ClusterReads.of(pve.value, this)
@@ -156,6 +160,7 @@ function fileNeed(autopilot: Autopilot, service: ServiceSettings, isQuick: boole
   return safeTry(async function* () {
     const recorded = isQuick ? recordedNeed(autopilot, service) : undefined
     if (recorded !== undefined) return ok(recorded)
+
     const scanned = isQuick ? ok() : await scanTarget(autopilot, primaryTarget(autopilot.settings, service))
     // Ignore a missing backup folder, because users might want a size estimate before they set up a backup disk.
     if (scanned.isErr() && scanned.error.kind !== 'config-invalid') return err(scanned.error)

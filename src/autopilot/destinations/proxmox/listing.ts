@@ -96,10 +96,12 @@ export function listOtherStorages(
   return safeTry(async function* () {
     const {guest, storage, vmid} = await locate(context, known, true).unwrapOr(lastKnown)
     if (vmid === undefined) return ok({replicas: [], unsearched: []})
+
     const destinations = new Set([storage])
     for (const copy of copyTargets(autopilot.settings, [service]).filter(isProxmoxStorage)) {
       destinations.add(await storageOf({...context, ...copy}, guest).unwrapOr(undefined))
     }
+
     const isOther = (place: {readonly storage: string}): boolean => !destinations.has(place.storage)
 
     const {backups, unseen} = yield* reads.guestBackups(undefined, {vmid, type}, context)
@@ -132,6 +134,7 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
         if (destination.isPrimary && lacksStorage(storage.error)) return ok<Location>({...last, isUnscheduled: true})
         if (!destination.isPrimary) return err(storage.error)
         if (storage.error.kind === 'config-invalid') return isSearch || recorded ? ok(last) : err(storage.error)
+
         // The job that names the storage cannot be read now, so the last scan decides.
         const {isUnscheduled, job} = autopilot.catalog.scan(context) ?? {}
         return recorded ? ok({...last, ...defined({isUnscheduled, job})}) : err(storage.error)
@@ -145,12 +148,14 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
 
     if (found.error.kind !== 'not-found') return err(found.error)
     if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
+
     const storage = await storageOf(context, undefined)
     // The backup storage can depend on the guest's node, and a deleted guest has no node. So for the primary
     // destination, an unknown storage is not an error.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid')) {
       return err(storage.error)
     }
+
     return ok({guest: undefined, storage: storage.unwrapOr(undefined), vmid: service.vmid})
   })
 }
@@ -179,6 +184,7 @@ function listExpected(
 ): ResultAsync<Listed[], Failure> {
   return safeTry(async function* () {
     if (storage === undefined || vmid === undefined) return ok([])
+
     const hasJob = job !== undefined
     const {backups, unseen} = yield* listVmid(context, storage, vmid, {hasJob, hadBackups: known.length > 0})
     const isHidden = backups.some(({detailsHidden}) => detailsHidden)
@@ -189,11 +195,13 @@ function listExpected(
     const isAllFound = known.length > 0 && known.every(({id}) => volumes.some(({volume}) => volume === id))
     const needed = isAllFound && guest !== undefined ? unseen.filter(({node}) => node === guest.node) : unseen
     if (needed[0] !== undefined) return err(cannotList(needed[0]))
+
     const {foreign, own} = await ownershipOf(context, {guest, hasJob}, volumes, examined)
     const replicas: Listed[] = []
     for (const volume of volumes) {
       const {name} = context.service
       if (foreign.has(volume.volume) && (serviceIn(volume.notes) ?? name) !== name) continue
+
       // Some storages report no size. Use the recorded size then, so that the backup does not look truncated.
       const sizeBytes = volume.sizeBytes ?? known.find(({id}) => id === volume.volume)?.sizeBytes
       const listed = await listedOf(context, {...volume, ...defined({sizeBytes})})
@@ -201,6 +209,7 @@ function listExpected(
       let origin: string | undefined
       if (foreign.has(volume.volume)) origin = OTHER_GUEST
       else if (guest === undefined && !isAuthentic) origin = formerGuest(volume)
+
       replicas.push({...listed, isAuthentic, ...defined({origin})})
     }
 
@@ -237,6 +246,7 @@ function checkVisible(
 ): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     if (!(await isDeployed(autopilot))) return ok()
+
     const onGuest = yield* reads.privileges(`/vms/${vmid}`)
     const onStorage = yield* reads.privileges(`/storage/${storage}`)
     if (onGuest.includes('VM.Backup') && onStorage.includes('Datastore.AllocateSpace')) return ok()
@@ -267,9 +277,11 @@ function listOthers(
     const candidates = backups.filter((backup) => hasVmid(backup) || serviceIn(backup.notes) === service.name)
     const volumes = guestVolumes(context, candidates)
     if (guest === undefined && volumes.length === 0 && unseen[0] !== undefined) return err(cannotList(unseen[0]))
+
     const replicas: Listed[] = []
     for (const volume of volumes) {
       if (hasVmid(volume) && volume.storage === storage) continue
+
       const origin = hasVmid(volume) ? `storage ${volume.storage}` : formerGuest(volume)
       replicas.push({...(await listedOf(context, volume)), isAuthentic: false, origin})
     }

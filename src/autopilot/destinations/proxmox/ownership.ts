@@ -61,6 +61,7 @@ export async function ownershipOf(
   for (const volume of unknown) {
     const saved = await configs.read(volume)
     if (saved === undefined) continue
+
     // A guest that was rebuilt under its old name continues the service, as it does when the autopilot backs it up.
     const mayBeRebuilt =
       hasJob && volume.time > (recorded[0]?.time ?? '') && configuredName(saved) === configuredName(reference)
@@ -106,6 +107,7 @@ export async function ownershipOnOtherStorages(
     if (saved === undefined) continue
     if (reference === undefined) {
       if (configuredName(saved)?.toLowerCase() !== guestName.toLowerCase()) foreign.add(volume.volume)
+
       continue
     }
 
@@ -155,6 +157,7 @@ class SavedConfigs {
 
   save(): void {
     if (this.#remainingReads === MAX_CONFIG_READS) return
+
     SAVED_CONFIGS.set(this.context.autopilot.state, this.context.name, Object.fromEntries(this.#configs))
   }
 }

@@ -35,6 +35,7 @@ export function probeStorage(context: StorageContext, stored: Receipt): ResultAs
         'root on a node can delete backups from every storage except a Proxmox Backup Server',
       )
     }
+
     const probe = stored.id.replace(/[^/]+$/, PROBE_TIME)
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)

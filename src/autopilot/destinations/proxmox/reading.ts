@@ -67,10 +67,13 @@ export function verifyBackup(
   return safeTry(async function* () {
     const volume = yield* findVolume(context, receipt.id)
     if (volume === undefined) return ok<ReadResult>({kind: 'damaged', ...missing(receipt)})
+
     const damage = listedDamage(volume, receipt)
     if (damage !== undefined) return ok<ReadResult>({kind: 'damaged', ...damage})
+
     const {checksum, sizeBytes} = receipt
     if (checksum === undefined || depth === 'routine') return ok<ReadResult>({kind: 'read', sizeBytes})
+
     const actual = yield* checksumOfVolume(context.autopilot, volume)
     return ok<ReadResult>(
       actual === checksum ? {kind: 'read', sizeBytes, checksum} : {kind: 'damaged', ...wrongChecksum(receipt)},
@@ -123,6 +126,7 @@ export function checkCopyable(
   return safeTry(async function* () {
     if (accepted.includes('native')) return ok()
     if (receipt !== undefined) return isOnBackupServer(receipt.id) ? refuse(receipt.id) : ok()
+
     const storage = yield* storageOf(context, await reachableGuest(reads, service).unwrapOr(undefined))
     const definition = await reads.definition(storage)
     return definition?.type === 'pbs' ? refuse(`storage ${storage}`) : ok()
@@ -220,11 +224,13 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): ResultAsy
     }
 
     if (read.value !== receipt.checksum) return err(reportDamage(reading, wrongChecksum(receipt)))
+
     // Check the archive's size again, because the file may have been replaced since the backups were listed.
     const isMeasured = filter.kind === 'from' && isComplete && volume.sizeBytes !== undefined
     if (isMeasured && filter.start + receivedBytes !== receipt.sizeBytes) {
       return err(reportDamage(reading, wrongSize(receipt, filter.start + receivedBytes)))
     }
+
     return ok()
   })
 }
@@ -257,6 +263,7 @@ function intactVolume(reading: BackupRead): ResultAsync<Backup, Failure> {
   return safeTry(async function* () {
     const volume = yield* findVolume(context, receipt.id).mapErr(unreadable)
     if (volume === undefined) return err(reportDamage(reading, missing(receipt)))
+
     const damage = listedDamage(volume, receipt)
     return damage === undefined ? ok(volume) : err(reportDamage(reading, damage))
   })

@@ -23,6 +23,7 @@ export function backupStorage(
   const path = nodePaths[node] ?? settings.path
   return safeTry(async function* () {
     if (server === undefined && path === undefined && storage !== undefined) return ok(storage)
+
     const definitions = yield* reads.definitions()
     const usable = definitions.filter(
       ({content, enabled, nodes}) =>
@@ -31,6 +32,7 @@ export function backupStorage(
     if (server !== undefined) {
       const found = storageOn(usable, server)
       if (found !== undefined) return ok(found)
+
       const isOffered = settings.serverLogin !== undefined && storageOn(definitions, server) === undefined
       return err({...noServer(server), ...(isOffered && {hint: ADD_STORAGE})})
     }
@@ -40,6 +42,7 @@ export function backupStorage(
     if (path !== undefined && storageAt(definitions, path) === undefined) {
       return err({...noStorage(node, usable), hint: ADD_STORAGE})
     }
+
     const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
     return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE} satisfies FailureDetails})})
   })

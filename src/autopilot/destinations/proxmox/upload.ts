@@ -65,9 +65,11 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
         if (native?.hypervisor !== 'proxmox') {
           return fail('not-supported', 'a Proxmox storage accepts only backups of the guests in its cluster')
         }
+
         const guest = yield* reachableGuest(context.reads, context.service)
         const storage = yield* storageOf(context, guest)
         if (native.ref !== undefined) yield* checkOriginal(context, guest, native.ref)
+
         const ignored = replaces?.id
         const waitOptions = taskOptions(context.autopilot, onTask)
         const {volume, warnings} = yield* dumpOnce(context, {guest, storage, run, ignored, waitOptions})
@@ -78,6 +80,7 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
 
     commit(summary) {
       if (stored === undefined) return failAsync('unexpected', 'no backup was written')
+
       const {checksum, volume} = stored
       return ResultAsync.fromSafePromise(listedOf(context, volume)).map((listed) => ({
         ...listed,
@@ -107,6 +110,7 @@ function checkOriginal({pve, service}: StorageContext, guest: Guest, original: s
  */
 async function removeReplaced(context: StorageContext, damaged: Receipt): Promise<void> {
   if (context.destination.isImmutable) return
+
   await deleteVolume(context, damaged).unwrapOr(undefined)
 }
 
@@ -135,6 +139,7 @@ function dumpOnce(
       }
 
       if (!(await reads.mayKeepAll(storage))) PROTECTED_RUN.set(autopilot.state, context.name, run)
+
       const made = yield* await pve.service(BackupRunService).run(guest, request, waitOptions)
       warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? []).map(String)] : []
     }
@@ -149,6 +154,7 @@ async function endTemporaryProtection(context: StorageContext, volumes: readonly
   const {autopilot, pve} = context
   const run = PROTECTED_RUN.get(autopilot.state, context.name)
   if (run === undefined) return
+
   const volume = volumes.find((marked) => marked.run === run && marked.protected)
   const ended = volume === undefined ? ok() : await pve.service(BackupChangeService).protect(volume, false)
   if (ended.isOk()) PROTECTED_RUN.delete(autopilot.state, context.name)

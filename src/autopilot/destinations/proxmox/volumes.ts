@@ -44,6 +44,7 @@ export async function prunesItself({reads}: StorageContext, storage: string): Pr
 
 function hasOwnRetention({options, type}: StorageDefinition): boolean {
   if (type === 'pbs' || Number(options['maxfiles'] ?? 0) > 0) return true
+
   const rules = options['prune-backups']
   return rules !== undefined && !parseRetention(String(rules)).map(keepsAll).unwrapOr(false)
 }
@@ -67,6 +68,7 @@ export function storageOf(
   guest: Guest | undefined,
 ): ResultAsync<string, Failure> {
   if (destination.isPrimary && service.storage !== undefined) return okAsync(service.storage)
+
   const configured = backupStorage(reads, destination.backup, guest)
   if (!destination.isPrimary || destination.backup.server !== undefined) return configured
   return configured.orElse((failed) => {
@@ -77,6 +79,7 @@ export function storageOf(
       const job = jobs.find(({storage}) => storage === fallback?.storage) ?? jobs[0]
       if (job !== undefined) return ok(job.storage)
       if (fallback === undefined || !lacksStorage(failed)) return err(failed)
+
       const isRemoved = await reads.isRemoved(fallback.storage)
       return isRemoved ? err({...failed, ...removedStorage(fallback)}) : ok(fallback.storage)
     })
@@ -154,6 +157,7 @@ export function deleteVolume(
     if (!isMadeByRun(context, volume, run)) {
       return fail('protected', `backup ${id} is kept, because the autopilot did not make it`)
     }
+
     const deleted = await context.pve.service(BackupChangeService).delete(volume, taskOptions(context.autopilot))
     return deleted.isErr() && deleted.error.kind !== 'not-found' ? err(deleted.error) : ok()
   })
@@ -194,6 +198,7 @@ async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Bac
   // Identify a backup by its file name and notes, so that it counts only once if two storages point to the same network
   // share. A real second copy has different notes.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
+
   // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
   // copy from the original.
   const options = (await reads.definition(storage))?.options

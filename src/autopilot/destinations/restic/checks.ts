@@ -37,6 +37,7 @@ export function checkSlices(checked: CheckedRepository, today: number): ResultAs
     do {
       yield* check(checked, due?.selection ?? 'none')
       if (due === undefined) break
+
       memory.rotation = due.after
       due = nextRead(due.after)
     } while (due !== undefined && isIntact())

@@ -29,6 +29,7 @@ export function copySnapshot(
 ): ResultAsync<Copy | undefined, Failure> {
   return safeTry(async function* () {
     if (snapshot === undefined || !('record' in snapshot)) return ok(undefined)
+
     const {record: original, restic: source} = snapshot as ResticSnapshot
     const {repository, transferOptions, uncommitted} = writing
     const variables = sourceVariables(source.login, repository.restic.login)
@@ -38,6 +39,7 @@ export function copySnapshot(
     if (existing.some(({id}) => id === original.id)) {
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
     }
+
     // Remove earlier copies of this snapshot first. They may be damaged or forged, yet restic would see them and skip
     // copying.
     const similar = existing.filter((other) => isSimilar(other, original))
@@ -55,6 +57,7 @@ export function copySnapshot(
 
     const copy = (yield* repository.snapshots()).find((other) => identityOf(other) === identityOf(original))
     if (copy === undefined) return fail('task-failed', `${repository.name} has no copy of ${original.id}`)
+
     uncommitted.add(copy.id)
     return ok({record: copy, wasPresent: !copied.value.includes(`snapshot ${shortId(copy.id)} saved`)})
   })

@@ -103,6 +103,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     return safeTry(async function* () {
       const opened = yield* find()
       if (opened === undefined) return ok({damage: deletedSnapshotDamage(id)})
+
       const {repository} = opened
       const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
       const record = snapshots.find((snapshot) => snapshot.id === id && isBackupOf(snapshot, service))
@@ -118,6 +119,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
   ): ResultAsync<SnapshotRead, Failure> {
     const reading = lookUp(receipt, listing).andThen((found) => {
       if ('record' in found) return ok({...found.opened, record: found.record, service, onDamage})
+
       onDamage(found.damage)
       return fail('check-failed', found.damage.message)
     })
@@ -131,6 +133,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format)) {
         return fail('not-supported', `backup ${receipt.id} is a disk image, which has no file list`)
       }
+
       const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
       return cached === undefined ? listFiles(reading, query) : ok(cached)
     })
@@ -140,6 +143,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     return safeTry(async function* () {
       const found = yield* lookUp(receipt, depth === 'full' ? 'fresh' : 'recent')
       if ('damage' in found) return ok<ReadResult>({kind: 'damaged', ...found.damage})
+
       const {id} = found.record
       const damage = yield* found.opened.integrity.verify(id, depth)
       if (damage !== undefined) return ok<ReadResult>({kind: 'damaged', ...damage})
@@ -151,6 +155,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     return safeTry(async function* () {
       const opened = yield* find()
       if (opened === undefined || receipts.length === 0) return ok()
+
       yield* opened.integrity.requireIntact()
       const ids = receipts.map(({id}) => id)
       const snapshots = yield* opened.repository.recentSnapshots(ids)
@@ -217,6 +222,7 @@ function withoutDuplicates(snapshots: readonly SnapshotRecord[], known: readonly
 
 function distanceOf(address: string): number {
   if (path.isAbsolute(address)) return shareOf(address) === undefined ? 0 : 1
+
   const host = repositoryHost(address)
   return host === undefined || hostLocation(host).isElsewhere ? 2 : 1
 }

@@ -68,6 +68,7 @@ export function skippedFiles(
 ): Result<Map<string, string | undefined>, Failure> {
   const errors = code === INCOMPLETE ? compact(trimmedLines(stderr).map((line) => parseJson(line, unreadSchema))) : []
   if (failure !== undefined && errors.length === 0) return err(failure)
+
   const skipped = errors.filter(({error, item}) => {
     // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was offline.
     const wasMissing =

@@ -76,6 +76,7 @@ export function entryOf(
   roots: readonly string[],
 ): FileEntry | undefined {
   if (type === 'socket' || (type === 'dir' && !roots.some((root) => isWithin(file, root)))) return undefined
+
   const modifiedAt = Math.floor(Date.parse(mtime) / 1000)
   return {
     path: file,
@@ -106,6 +107,7 @@ export function unchangedSubtrees(
     let end = entry.path.indexOf('/', 1)
     while (end > 0 && changed.has(entry.path.slice(0, end))) end = entry.path.indexOf('/', end + 1)
     if (end < 0) continue
+
     const directory = entry.path.slice(0, end)
     const subtree = subtrees.get(directory) ?? []
     subtree.push(entry)
@@ -147,6 +149,7 @@ export class PackedEntries {
     this.files += Number(entry.type === 'file')
     this.bytes += entry.sizeBytes ?? 0
     if (this.#last.push(entry) < BATCH_SIZE) return
+
     // Copy the compressed bytes, because zlib returns a slice of a larger buffer that could otherwise not be freed.
     this.#blocks.push(Buffer.from(deflateRawSync(JSON.stringify(this.#last), {level: 1})))
     this.#last = []
@@ -154,6 +157,7 @@ export class PackedEntries {
 
   *[Symbol.iterator](): Generator<FileEntry> {
     for (const block of this.#blocks) yield* JSON.parse(inflateRawSync(block).toString()) as FileEntry[]
+
     yield* this.#last
   }
 }
@@ -183,11 +187,13 @@ export class FileListCache {
   /** Reads a cached file list. Returns undefined if the list is not cached, or if the cache is unreadable. */
   async read(id: string, query?: FileQuery): Promise<FileEntry[] | undefined> {
     if (this.#folder === undefined) return undefined
+
     const file = path.join(this.#folder, `${id}.gz`)
     try {
       const gunzip = createGunzip().end(await fs.promises.readFile(file))
       const {add, files} = fileCollector(query)
       for await (const line of createInterface({input: gunzip})) add(JSON.parse(line) as FileEntry)
+
       await markUsed(file)
       return files
     } catch {
@@ -201,10 +207,12 @@ export class FileListCache {
    */
   async write(id: string, entries: Entries): Promise<void> {
     if (this.#folder === undefined) return
+
     async function* lines(): AsyncGenerator<string> {
       let batch: string[] = []
       for await (const entry of entries) {
         if (batch.push(`${JSON.stringify(entry)}\n`) < BATCH_SIZE) continue
+
         yield batch.join('')
         batch = []
       }

@@ -108,6 +108,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
       for (let node = next; node !== undefined; node = next) {
         next = nodes.next().value
         if (name !== undefined && comparable(node.path) === comparable(name)) return node
+
         await onFile({...node, hasUnknownName: toText(node.path).includes('\uFFFD')}, undefined)
       }
 
@@ -117,8 +118,10 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
     const merge: Sink = async (bytes) => {
       for await (const {entry, take} of readEntries(bytes)) {
         if (entry.path === '/') continue
+
         const node = await skipTo(entry.path)
         if (node === undefined) throw new Error(`${toText(entry.path)} is missing from restic's file list`)
+
         await onFile({...node, ...defined({path: entry.path, link: entry.link, attributes: entry.attributes})}, take)
       }
     }
@@ -165,9 +168,11 @@ function* nodesIn(blocks: readonly Buffer[]): Generator<SnapshotEntry, undefined
 function entryOf(json: string): SnapshotEntry | undefined {
   const node = parseJson(toText(json), nodeSchema)
   if (node === undefined) throw new Error('restic printed an invalid list of files')
+
   const {ctime, device_id: device, gid = 0, inode, links = 1, linktarget, mode = 0, mtime, size = 0, uid = 0} = node
   const type = TYPES.get(node.type)
   if (type === undefined) return undefined
+
   const special = MODE_BITS.reduce((bits, [inGo, inPosix]) => (mode & inGo ? bits | inPosix : bits), 0)
   return {
     path: toBytes(node.path),

@@ -83,6 +83,7 @@ export class RepositoryFolder {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
+
         // Pruning needs free space, so reserve some with a filler file. Random data keeps the filesystem from
         // compressing it. Its size is twice what is needed now, to allow for growth.
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
@@ -153,6 +154,7 @@ export class RepositoryFolder {
       // same error, but the caller detects that by checking that the disk is still mounted.
       if (codeOf(error) === 'EIO' || error instanceof UnexpectedEntry) return true
       if (codeOf(error) === 'ENOENT') return false
+
       throw error
     }
   }

@@ -55,6 +55,7 @@ export function runCheck(
     const args = ['check', ...options]
     if (data === 'all') args.push('--read-data')
     else if (data !== 'none') args.push(`--read-data-subset=${data.index + 1}/${data.count}`)
+
     const {
       failure: failed,
       stderr,
@@ -63,6 +64,7 @@ export function runCheck(
     checked.isComplete = failed === undefined
     if (failed === undefined) return ok({stdout, stderr})
     if (!FOUND_DAMAGE.test(stderr)) return err(failed)
+
     yield* repository.confirmPresent()
     return ok({cause: failed.message, stdout, stderr})
   })
@@ -77,6 +79,7 @@ export function storedBytes({cache, memory, repository}: CheckedRepository): Res
   if (folder !== undefined) {
     return folder.scan().asyncMap(async (files) => files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0))
   }
+
   // restic cannot measure a repository that has lost data. In that case, estimate the size from the number of packs.
   const maxBytes = memory.readPackCount * packBytes(restic.login)
   return restic
@@ -99,8 +102,10 @@ export function completeness({cache, repository}: CheckedRepository, id: string)
     if (failed === undefined) {
       return ok<Completeness>(parseJson(stdout, statsSchema)?.total_size === 0 ? 'deleted' : 'complete')
     }
+
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !(GONE.test(failed.message) || UNREADABLE.test(failed.message))) return err(failed)
+
     yield* repository.confirmPresent()
     return ok<Completeness>('incomplete')
   })

@@ -58,6 +58,7 @@ export class Integrity {
     // would make the next check download the entire repository.
     const isExplained = damaged.has(id) || memory.damage !== 'no'
     if (!isExplained) memory.recordDamage(cause)
+
     this.#checked.isComplete = false
     memory.setDamagedSnapshots([...damaged, id])
   }
@@ -96,6 +97,7 @@ export class Integrity {
       safeTry(async function* () {
         yield* readNewPacks(checked, 'pruned')
         if (yield* checkWritten(checked)) return ok()
+
         const newest = (yield* checked.repository.recentSnapshots()).at(-1)
         const isIntact = newest === undefined || (yield* completeness(checked, newest.id)) === 'complete'
         return isIntact ? ok() : check(checked, 'none')
@@ -123,6 +125,7 @@ export class Integrity {
       safeTry(async function* () {
         const found = yield* completeness(checked, id)
         if (found === 'deleted') return ok(deletedSnapshotDamage(id))
+
         const damaged = memory.damagedSnapshots()
         if (found === 'complete') {
           // Mark a snapshot as intact again only after the repository was repaired. Until then, restic's index still
@@ -132,6 +135,7 @@ export class Integrity {
         }
 
         if (damaged.has(id)) return ok(lostData(id))
+
         checked.isComplete = false
         memory.setDamagedSnapshots([...damaged, id])
         memory.recordDamagedPacks(lostData(id).message, memory.damagedPacks ?? [])
@@ -189,6 +193,7 @@ export class Integrity {
       async function* (this: Integrity) {
         if (isLeftAlone()) return ok(false)
         if (folder !== undefined && (yield* folder.findDamaged([{id, kind: 'snapshots'}])).length > 0) return ok(true)
+
         const isProven =
           folder === undefined
             ? yield* this.#queue.add(() => checkWritten(checked))

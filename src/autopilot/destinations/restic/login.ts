@@ -45,6 +45,7 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
     const {backup} = destination
     const address = repositoryAddress(backup)
     if (address === undefined) return fail('config-invalid', `${destination.name} has no restic repository`)
+
     const {installation, programs} = autopilot
     const variables =
       backup.variables === undefined
@@ -77,6 +78,7 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
 export async function variablesFromShell(repository: string, shell: Login, programs: Programs): Promise<Login> {
   const variables = withoutOtherStorages(repository, shell)
   if (!repository.startsWith('rclone:') || !Object.keys(variables).some(isStorageLogin)) return variables
+
   const remotes = new RcloneRemotes(repository, variables, (await rcloneConfig(variables, programs)).text)
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !isStorageLogin(name) || remotes.needs(name)))
 }
@@ -102,6 +104,7 @@ function generatedPassword(folder: RepositoryFolder, address: string, hasReposit
   try {
     const inside = folder.within([], (repository) => readPassword(repository, PASSWORD_INSIDE))
     if (inside !== undefined) return ok(inside)
+
     const beside = SharedFolder.open(parent)?.closeAfter((opened) => readPassword(opened, nameBeside))
     if (beside !== undefined) {
       if (isMountPoint(address)) copyInside(folder, beside)
@@ -119,6 +122,7 @@ function generatedPassword(folder: RepositoryFolder, address: string, hasReposit
     }
 
     if (isMountPoint(address)) return ok(folder.creating([], (repository) => generate(repository, PASSWORD_INSIDE)))
+
     fs.mkdirSync(parent, {recursive: true, mode: 0o700})
     return ok(SharedFolder.create(parent).closeAfter((created) => generate(created, nameBeside)))
   } catch (error) {

@@ -59,6 +59,7 @@ export function locate(
   return safeTry(async function* () {
     const folder = RepositoryFolder.of(destination.backup)
     if (folder === undefined) return ok({destination, address})
+
     const marker = yield* openMarkedFolder(folder.root, destination, autopilot, {create})
     return ok({destination, address, local: {folder, marker}})
   })
@@ -83,6 +84,7 @@ export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation)
     safeTry(async function* () {
       const existing = yield* connect(autopilot, site)
       if (existing !== undefined) return ok(existing)
+
       const repository = yield* newRepository(autopilot, site)
       yield* repository.restic.run(['init'])
       const created = site.local === undefined ? yield* repository.identify() : undefined
@@ -103,12 +105,14 @@ export function adoptRepository(
   return safeTry(async function* () {
     const folder = RepositoryFolder.of(destination.backup)
     if (folder !== undefined) return adoptFolder(folder.root, autopilot)
+
     const {state} = autopilot
     const key = stateKey(address)
     const repository = yield* newRepository(autopilot, {destination, address})
     const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
     // The repository was not actually replaced, so keep the records of its checks and known damage.
     if (id === REPOSITORY_ID.get(autopilot, key)) return ok()
+
     REPOSITORY_ID.set(autopilot, key, id)
     new CheckHistory(state, key).reset()
     autopilot.part(Repositories).opened.delete(key)
@@ -120,8 +124,10 @@ function connect(autopilot: Autopilot, site: RepositoryLocation): ResultAsync<Op
   return safeTry(async function* () {
     const {local} = site
     if (local !== undefined && !(yield* local.folder.hasRepository())) return ok(undefined)
+
     const opened = autopilot.part(Repositories).opened.get(memoryKey(autopilot, site))
     if (opened !== undefined) return ok(opened)
+
     const repository = yield* newRepository(autopilot, site)
     // A local repository is identified by the ID file in its folder, so there is no need to run restic to get its ID.
     if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
@@ -149,6 +155,7 @@ function register(
   const {state, timing} = autopilot
   const key = memoryKey(autopilot, site)
   if (id !== undefined) REPOSITORY_ID.set(autopilot, key, id)
+
   const {cacheFolder} = autopilot.installation
   const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
   const checked = {repository, destination: site.destination, memory: new CheckHistory(state, key), cache}

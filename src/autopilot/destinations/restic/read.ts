@@ -38,6 +38,7 @@ export function payloadOf(reading: SnapshotRead): Payload {
   const read = (sink: Sink): ResultAsync<readonly string[], Failure> => dump(reading, sink).map(() => [])
   // Offer only the stream, because its checksum is verified at the end and `restic copy` would skip that.
   if (tagValue(record, CHECKSUM) !== undefined) return {stream: {...contents, read}}
+
   const snapshot: ResticSnapshot = {record, restic}
   if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
@@ -62,6 +63,7 @@ export function listFiles(reading: SnapshotRead, query?: FileQuery): ResultAsync
   const {record, repository} = reading
   if (contentsOf(record).format === INDEXED) return indexedFiles(readerOf(reading), query)
   if (contentsOf(record).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
+
   const {add, files} = fileCollector(query)
 
   // When the user browses folder by folder, also list the parents of the backed-up paths. For a backup of /srv/app, `/`
@@ -97,6 +99,7 @@ function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Re
   const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
   const signed = tagValue(record, CHECKSUM)
   if (signed === undefined) return pipe(reading, args, sink)
+
   let found: string | undefined
   return pipe(reading, args, async (bytes) => {
     found = (await measure(bytes, sink)).sha256
@@ -131,11 +134,13 @@ function explain(
       // damage, because restic's messages vary by version.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
+
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is
       // missing.
       const damage =
         failed.kind === 'task-failed' ? await integrity.checkSnapshot(record.id).unwrapOr(undefined) : undefined
       if (damage === undefined) return err(unreadable(failed))
+
       onDamage(damage)
       return err(unreadable(failure('check-failed', damage.message)))
     }

@@ -73,6 +73,7 @@ export class Repository {
       .attempt(READ_CONFIG, {stallMs: FIRST_REQUEST_TIMEOUT_MS})
       .andThen(({failure: failed, stderr, stdout}) => {
         if (failed === undefined) return ok({id: parseJson(stdout, configSchema)?.id})
+
         const isAbsent = this.folder === undefined && failed.kind !== 'unreachable' && NO_REPOSITORY.test(stderr)
         return isAbsent ? ok(undefined) : err(failed)
       })
@@ -113,6 +114,7 @@ export class Repository {
       if (known !== undefined && files === undefined && batch !== undefined && this.#batches.has(batch)) {
         return okAsync(known)
       }
+
       return readSnapshots(this.restic).andTee(() => {
         this.#files = new Map(files)
         if (batch !== undefined) this.#batches.add(batch)
@@ -131,6 +133,7 @@ export class Repository {
   remember(record: SnapshotRecord): void {
     const changedAt = this.#snapshotFiles().unwrapOr(undefined)?.get(record.id)
     if (this.#snapshots === undefined || changedAt === undefined) return
+
     this.#snapshots = [...this.#snapshots.filter(({id}) => id !== record.id), record]
     this.#files.set(record.id, changedAt)
   }
@@ -229,6 +232,7 @@ export class Repository {
 
   async #isLockable(): Promise<boolean> {
     if (this.folder !== undefined) return this.folder.isWritable()
+
     this.#canLock ??= this.restic.run(['list', 'snapshots']).match(
       () => true,
       ({message}) => !message.includes('lock'),
@@ -239,6 +243,7 @@ export class Repository {
   #explain(original: Failure, command: string | undefined): Failure {
     const marker = this.checkMarker()
     if (marker.isErr()) return marker.error
+
     const {address} = this.site
     const message = original.message.replaceAll(address, () => this.name)
     const failed = {...original, message}
@@ -263,6 +268,7 @@ export class Repository {
     if (NO_SSH_LOGIN.test(message)) {
       return {...failed, hint: 'ssh must log in to the server without a prompt. Set that up with ssh-copy-id'}
     }
+
     if (!message.includes('unknown authority')) return failed
     return {
       ...failed,

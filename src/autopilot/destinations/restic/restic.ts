@@ -138,10 +138,12 @@ export class Restic {
     if (isImmutable && DELETING_COMMANDS.has(args[0])) {
       return failAsync('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`)
     }
+
     const start = (program: Program): ResultAsync<ResticExit, Failure> => {
       const guarded = isImmutable && options.feed !== undefined ? guardInput(program) : ok(undefined)
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))
     }
+
     const execute = (program: Program): ResultAsync<ResticExit, Failure> => this.#queue.add(() => start(program))
     return new ResultAsync(this.#retryWhileLocked(args, options, execute))
   }
@@ -166,13 +168,16 @@ export class Restic {
     for (let waitedMs = 0; ; waitedMs += LOCK_PAUSE_MS) {
       const result = await execute(program)
       if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
+
       const failed = result.value.failure
       if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message)) {
         return ok({...result.value, failure: this.context.explain(failed, args[0])})
       }
+
       // Running `restic unlock` is safe, because it removes only stale locks.
       const unlocked = await this.run(['unlock'])
       if (unlocked.isErr()) return err(unlocked.error)
+
       await this.context.clock.sleep(LOCK_PAUSE_MS)
     }
   }
@@ -214,6 +219,7 @@ async function collect(
   if (onLine === undefined && isStatus === undefined) child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
   else createInterface({input: child.stdout}).on('line', (line) => isStatus?.(line) === true || receive(line))
   if (await feed?.(child.stdin)) guard?.confirm()
+
   child.stdin.end()
   const end = await ended
   return {stdout: Buffer.concat(chunks).toString(), stderr, code: end.code, failure: failureOfProgram(program, end)}
@@ -233,6 +239,7 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   // right away, for example on a locked repository.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
+
   async function* chunks(): AsyncGenerator<Uint8Array> {
     for (; chunk !== undefined; chunk = await read()) yield chunk
   }
@@ -241,6 +248,7 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   const isCutOff = consumed.isErr() && chunk !== undefined
   // Stop restic with SIGINT, because other signals leave its lock behind.
   if (isCutOff) child.kill('SIGINT')
+
   while ((await read()) !== undefined);
   const result = await outcome()
   const {cause, hasStalled} = await ended

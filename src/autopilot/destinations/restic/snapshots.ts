@@ -163,6 +163,7 @@ export function signedInAdvance(
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
+
   const signed = signedText(snapshot)
   const signature = tagValue(snapshot, SIGNATURE)
   return all.some(
@@ -245,6 +246,7 @@ function plainTags(values: Readonly<Record<string, boolean | number | string | u
 /** Compresses a JSON value and splits it into restic snapshot tags, named `name`, `name.1`, `name.2` and so on. */
 function packedTags(name: string, value: unknown): string[] {
   if (value === undefined) return []
+
   const text = deflateRawSync(JSON.stringify(value)).toString('base64url')
   return Array.from(
     {length: Math.ceil(text.length / MAX_TAG_LENGTH)},
@@ -255,6 +257,7 @@ function packedTags(name: string, value: unknown): string[] {
 function unpack(snapshot: SnapshotRecord, name: string): unknown {
   const chunks = Array.from({length: MAX_SUMMARY_TAGS}, (_, index) => tagValue(snapshot, chunkName(name, index)) ?? '')
   if (chunks[0] === '') return undefined
+
   try {
     const packed = Buffer.from(chunks.join(''), 'base64url')
     return JSON.parse(inflateRawSync(packed, {maxOutputLength: MAX_VALUE_BYTES}).toString())

@@ -44,6 +44,7 @@ export function followStatus(
 ): ((line: string) => boolean) | undefined {
   const pass = STATUS_COMMANDS.get(command)
   if (pass === undefined) return undefined
+
   const transfer = currentTransfer()
   let meter: Meter | undefined
   const report = (bytes: number, totalBytes?: number): void => {
@@ -56,6 +57,7 @@ export function followStatus(
     const usage = usageOf(child)
     if (usage !== undefined) report(Math.max(0, usage.writtenBytes))
   }
+
   const timer = command === 'restore' ? setInterval(reportWritten, INTERVAL_MS).unref() : undefined
   for (const event of ['close', 'error']) {
     child.once(event, () => {
@@ -66,6 +68,7 @@ export function followStatus(
 
   return (line) => {
     if (!line.startsWith(JSON_STATUS) && !TEXT_STATUS.test(line)) return false
+
     const sizes = sizesInStatus(line, packBytes)
     if (sizes !== undefined) {
       clearInterval(timer)
@@ -87,8 +90,10 @@ export function sizesInStatus(
   const status = line.startsWith(JSON_STATUS) ? parseJson(line, statusSchema) : undefined
   // restic does not know the total size when it backs up from stdin.
   if (status !== undefined) return [status.bytes_done ?? 0, status.total_bytes || undefined]
+
   const packs = PACKS.exec(line)
   if (packs !== null) return [Number(packs[1]) * packBytes, Number(packs[2]) * packBytes]
+
   const [, restored, total = ''] = RESTORED.exec(line) ?? []
   return restored === undefined ? undefined : [parseSize(restored).unwrapOr(0), parseSize(total).unwrapOr(undefined)]
 }

@@ -59,6 +59,7 @@ export function beginUpload(
         'an append-only server refuses this, which only costs a longer upload',
       )
     }
+
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
       .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, CHECKPOINT))
@@ -141,6 +142,7 @@ function upload(
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined) {
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
       }
+
       if (tree !== undefined) return writeTree(writing, tree, base?.id)
       if (stream !== undefined) return writeStream(writing, stream)
       return fail('not-supported', `this backup of ${service} has a format that a restic repository cannot store`)
@@ -158,6 +160,7 @@ function upload(
   function commit(summary: Summary): ResultAsync<Listed, Failure> {
     return safeTry(async function* () {
       if (stored === undefined) return fail('unexpected', `no backup data was written for ${service}`)
+
       const {draft} = stored
       yield* integrity.readBack()
       // `restic copy` skips a snapshot that the destination already has, without checking that its data is complete. So
@@ -175,6 +178,7 @@ function upload(
       await tidyUp(record)
       const entries = draft?.listEntries?.()
       if (entries !== undefined && original === undefined) await fileLists.write(record.id, entries)
+
       const isAuthentic = trustOf(record, key) === 'signed'
       return ok({receipt: receiptOf(record), isAuthentic, objectId: record.id})
     })
@@ -199,6 +203,7 @@ function upload(
       if (signed === undefined) {
         return fail('task-failed', `the repository has no new backup of ${service} after the upload`)
       }
+
       uncommitted.delete(record.id)
       uncommitted.add(signed.id)
       return ok(signed)
@@ -230,6 +235,7 @@ function upload(
     if (repository.checkMarker().isOk()) {
       ignoreFailure(await repository.forget([...uncommitted]), 'a later upload removes unfinished snapshots')
     }
+
     uncommitted.clear()
   }
 

@@ -117,9 +117,11 @@ export function writeTree(
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && !isExplained
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
+
     yield* requirePaths(tree)
     for (const [file, reason = 'read error'] of yield* skippedFiles(outcome, startedAt)) {
       if (onUnreadable === undefined) return fail('task-failed', `cannot read ${file} (${reason})`)
+
       onUnreadable(file, reason)
     }
 
@@ -167,10 +169,12 @@ export function writeStream(writing: WriteContext, stream: Stream): ResultAsync<
     // If restic exited early, report its error instead of the resulting broken pipe. In all other cases, an error from
     // reading the source data takes precedence.
     if (transfer.isCutOff && outcome.failure !== undefined) return err(outcome.failure)
+
     const warnings = yield* transfer.result
     if (transfer.defect !== undefined) {
       return fail('check-failed', `the archive of ${writing.service} is incomplete: ${transfer.defect}`)
     }
+
     if (outcome.failure !== undefined) return err(outcome.failure)
 
     const {entries} = transfer
@@ -226,6 +230,7 @@ export function backUp(
   const changedDirectories = new Set<string>()
   const onLine = (line: string): void => {
     if (line.startsWith(UNCHANGED)) return
+
     const directory = changedDirectory(line)
     if (directory !== undefined) changedDirectories.add(directory)
     else if (line.includes('"snapshot_id"')) summary = parseJson(line, summarySchema) ?? summary
@@ -255,6 +260,7 @@ function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
   if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES) {
     return false
   }
+
   // Directory names that are not valid UTF-8 cannot be passed to restic as arguments, so they require a full listing of
   // the snapshot.
   return [...changedDirectories].every((directory) => directory !== '' && !directory.includes('\uFFFD'))
@@ -312,11 +318,13 @@ export function loadSnapshot(
 ): ResultAsync<SnapshotRecord, Failure> {
   return safeTry(async function* () {
     if (summary === undefined) return fail('unexpected', 'restic backup returned no result')
+
     const record = yield* listNodes(repository.restic, summary.snapshot_id, onNode, {
       paths: directories,
       isShallow: true,
     })
     if (record === undefined) return fail('task-failed', `the new snapshot ${summary.snapshot_id} has disappeared`)
+
     uncommitted.delete(summary.snapshot_id)
     uncommitted.add(record.id)
     repository.remember(record)

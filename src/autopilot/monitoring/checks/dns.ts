@@ -23,6 +23,7 @@ export const dns: CheckKind = {
     signal.addEventListener('abort', () => resolver.cancel(), {once: true})
     try {
       if (server !== undefined) resolver.setServers([server])
+
       const found = await (address?.includes(':') ? resolver.resolve6(name) : resolver.resolve4(name))
       return address === undefined || found.includes(address)
         ? undefined

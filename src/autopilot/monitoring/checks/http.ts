@@ -68,10 +68,12 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
   for (;;) {
     const response = await get(chain, check, signal)
     if (response instanceof Error) return describe(describeSocketError(response))
+
     try {
       if (check.certificate_days !== undefined && chain.url.protocol === 'https:') {
         onCertificate?.(describe(expiryWarning(response.socket as TLSSocket, check.certificate_days)))
       }
+
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
       if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
       if (step === 'final') return describe(await responseProblem(check, response))
@@ -104,6 +106,7 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
   const status = response.statusCode ?? 0
   if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
   if (contains === undefined && json === undefined) return undefined
+
   let text = ''
   try {
     for await (const part of response.setEncoding('utf8')) {
@@ -121,6 +124,7 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
 function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): CheckProblem {
   const document = jsonOf(text)
   if (document === undefined) return 'did not return JSON'
+
   for (const [path, value] of Object.entries(wanted)) {
     const found = path
       .split('.')

@@ -69,6 +69,7 @@ export const email = channelKind({
         ? ok(undefined)
         : fail('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`)
     }
+
     return connected(server, send, () => isTransmitted)
   },
   check: (server) => connected(server, async () => ok(undefined)),
@@ -116,6 +117,7 @@ async function connected(
     if (user !== undefined) await step((done) => connection.login({credentials: {user, pass}}, done))
     return Promise.race([broken, work(connection)])
   }
+
   try {
     return await withTimeLimit(2 * SEND_TIMEOUT_MS, use)
   } catch (error) {

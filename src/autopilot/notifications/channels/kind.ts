@@ -104,19 +104,23 @@ export function newChannel(
     for (const [key, readSecret] of Object.entries(secrets)) {
       const value = await readSecret()
       if (value.isErr()) return err(value.error)
+
       values[key] = value.value.reveal()
     }
 
     return ok(values)
   }
+
   const use = async (
     work: (all: Readonly<Record<string, unknown>>) => PromiseLike<Result<void, Failure>>,
   ): Promise<Result<void, Failure>> => {
     const values = await read()
     if (values.isErr()) return err(values.error)
+
     const done = await attempt(async () => work({...settings, ...values.value}))
     return done.mapErr((failed) => ({...failed, message: redact(failed.message, Object.values(values.value))}))
   }
+
   return {
     name,
     on,

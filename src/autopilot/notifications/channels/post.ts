@@ -45,6 +45,7 @@ export async function sendRequest(
   if (!URL.canParse(url) || !/^https?:/.test(url)) {
     return err(deliveryFailure(false, 'the URL is not a valid HTTP or HTTPS address'))
   }
+
   const address = new URL(url)
   // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
   const login = [address.username, address.password]
@@ -80,6 +81,7 @@ export async function sendRequest(
     if (problem === undefined) return ok(undefined)
     return err(REFUSED.has(status) ? failure('refused', problem) : deliveryFailure(false, problem, BUSY.has(status)))
   }
+
   try {
     return await withTimeLimit(SEND_TIMEOUT_MS, send)
   } catch (error) {

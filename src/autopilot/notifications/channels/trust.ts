@@ -37,6 +37,7 @@ export function certificateError(
 ): string | undefined {
   if (isOpen && fingerprint === undefined) return undefined
   if (socket === undefined || !('getPeerCertificate' in socket)) return 'the server does not support TLS encryption'
+
   const actual = socket.getPeerCertificate().fingerprint256
   if (fingerprint !== undefined) {
     return actual === normalizeFingerprint(fingerprint)
@@ -76,6 +77,7 @@ export async function connectVerified(
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       const problem = isSecure ? certificateError(socket, trust) : undefined
       if (problem === undefined) return resolve(socket)
+
       socket.destroy()
       reject(new UntrustedCertificate(problem))
     })

@@ -44,6 +44,7 @@ export function readActivity(
     for (let index = 0; index + 1 < records.length; index += 2) {
       const [root = '', state = ''] = records.slice(index, index + 2)
       if (!states.has(root)) states.set(root, [])
+
       states.get(root)!.push(state)
     }
 

@@ -40,6 +40,7 @@ export function captureDump(
     const dump = {engine, name, folder: posix.basename(target), contents, ...defined({container, path, user})}
     const outcome: DatabaseCapture = {database, method: 'dump', dump, tables}
     if (skipped.length === 0 || declared?.database !== undefined) return ok(outcome)
+
     const problem = `the database user has no permission to read ${skipped.join(', ')}`
     return ok({
       ...outcome,

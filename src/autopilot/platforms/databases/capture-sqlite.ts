@@ -52,6 +52,7 @@ export function reportHiddenWals(
       const index = outcomes.findIndex((outcome) => isSqlite(outcome) && outcome.database.path === Source)
       if (index === -1) continue
       if ((await host.run(HAS_HIDDEN_WAL, {args: [Source, `${container.id}:${Destination}`]})).isErr()) continue
+
       const problem = `the newest changes of the database are in ${Destination}-wal, which exists only inside the container`
       const remedy = 'Stop the container, and mount the whole database folder into it instead of only the database file'
       reported[index] = {...outcomes[index]!, problem: {problem, remedy}}
@@ -120,6 +121,7 @@ function withSqliteTool<T>(
   return safeTry(async function* () {
     const [writer] = (await hasSqliteTool(host)) ? [] : yield* writersOf(path, host)
     if (writer === undefined) return use(host, path)
+
     const mounts = new Map([writer.source, work].map((mounted) => [mounted, mounted]))
     const image = await readImage(writer, host)
     const inContainer = withScratchContainer({key: work, image: image.id, mounts}, host, (id) =>
@@ -132,6 +134,7 @@ function withSqliteTool<T>(
 
 function outcomeOf(database: Database, check: SqliteCheck | undefined, {service}: Stage): DatabaseCapture {
   if (check?.damage === undefined) return {database, method: 'files', ...(check && {tables: check.tables})}
+
   // Applications such as Home Assistant rename a damaged database to NAME.corrupt.DATE, and never use it again.
   const remedy = /[._-]corrupt[^/]*$/i.test(database.name)
     ? 'This file looks like the leftover of a damaged database. If you no longer need it, delete it, or add it to the exclude setting'

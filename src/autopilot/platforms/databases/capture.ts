@@ -50,6 +50,7 @@ export function captureDatabases(
     for (const database of databases) {
       const captured = await captureWithEngineTools(database, activityOf(database), stage, options)
       if (captured.isErr() && captured.error.kind === 'unreachable') return err(captured.error)
+
       outcomes.push(captured.isOk() ? captured.value : captureUnreachableServer(database, captured.error))
     }
 
@@ -110,6 +111,7 @@ function captureWithEngineTools(
   const plain: DatabaseCapture = {database, method: 'files'}
   if (engine === 'sqlite' && path !== undefined) {
     if (!activity.isIdle) return captureSqlite(database, path, stage)
+
     // Skip the integrity check of an SQLite database that has not changed for a week, if the previous backup found no
     // problem with it.
     const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
@@ -118,6 +120,7 @@ function captureWithEngineTools(
 
   const dumper = engineOf(engine)?.dumper
   if (dumper === undefined) return okAsync(plain)
+
   const {host} = stage
   return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
     withSession(database, dumper, {host, writers}, (session) =>
@@ -163,11 +166,13 @@ function captureDuringInterruption(
     for (const outcome of outcomes) {
       const own = yield* writersOf(outcome.database.path!, host)
       if (interruptionOf(service, own) !== undefined) reachable.push(outcome)
+
       writers.push(...own)
     }
 
     const interruption = interruptionOf(service, writers)
     if (interruption === undefined || reachable.length === 0) return ok([])
+
     const files = reachable.flatMap(({database}) => filesOf(database))
     yield* host.run(READ_AHEAD, {args: files})
     const copied = await whileInterrupted(interruption, host, options, () => host.run(COPY, {args: [folder, ...files]}))

@@ -30,12 +30,14 @@ export function databaseComponents(
     if (engine === 'sqlite') {
       return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
     }
+
     return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}
   })
   const rank = ({database, mayBeEmpty, problem}: Component): number => {
     if (problem !== undefined) return 2 ** 52
     return mayBeEmpty === undefined ? 2 ** 51 : (database?.rows ?? 0)
   }
+
   const files = components.filter(({database}) => database?.engine === 'sqlite')
   const dropped = new Set(files.toSorted((a, b) => rank(b) - rank(a)).slice(MAX_SQLITE_COMPONENTS))
   return components.filter((component) => !dropped.has(component))
@@ -68,6 +70,7 @@ export function manifestOf(outcomes: readonly DatabaseCapture[]): Manifest | und
 export function replacedFiles(outcomes: readonly DatabaseCapture[]): string[] {
   return outcomes.flatMap(({database, method, staged = []}) => {
     if (method === 'files') return []
+
     const index = database.engine === 'sqlite' ? [`${database.name}-shm`] : []
     return [...filesOf(database), ...index].filter((file) => !staged.includes(file))
   })

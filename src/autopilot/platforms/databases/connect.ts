@@ -94,6 +94,7 @@ function firstSuccess<T>(attempts: readonly (() => ResultAsync<T, Failure>)[]): 
     for (const attempt of attempts) {
       const result = await attempt()
       if (result.isOk()) return result
+
       failures.push(result.error)
     }
 

@@ -99,6 +99,7 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
     // Ignore containers that mount the root directory. They monitor the host, and do not own its databases.
     const ancestors: string[] = []
     for (let ancestor = path; ancestor !== '/'; ancestor = posix.dirname(ancestor)) ancestors.push(ancestor)
+
     const args = [...ancestors, ...mounts.map(({Source}) => Source)]
     const identities = (yield* host.run(IDENTIFY, {args})).split('\n')
     const writers = mounts.flatMap(({container, Destination, Source}, index): Writer[] => {
@@ -108,6 +109,7 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
       if (source !== undefined) {
         return [{...writer, source, path: posix.join(Destination, posix.relative(source, path))}]
       }
+
       return isWithin(Source, path) ? [{...writer, source: Source}] : []
     })
     const closestFirst = writers.toSorted((a, b) => closeness(b) - closeness(a))
@@ -182,6 +184,7 @@ export function withScratchContainer<T>(
         failureOfProgram(program, await running.ended) ?? failure('task-failed', `the image ${image} has no shell`),
       )
     }
+
     async function remove(): Promise<void> {
       running.process.stdin.end()
       await removeScratchContainer(key, host.uninterruptible())

@@ -42,6 +42,7 @@ export function checkNotInUse(
 export function checkClosed(databases: readonly Titled[], host: Shell): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     if (databases.length === 0) return ok()
+
     const open = [...(yield* host.run(OPEN_FILES)).matchAll(/^(\S+) \/proc\/(\d+)\//gm)]
     const users = new Map(open.map(([, inode, pid]) => [inode, pid]))
     const inodes = (yield* host.run(INODES, {input: databases.map(({name}) => `${name}\0`).join('')})).split('next\n')

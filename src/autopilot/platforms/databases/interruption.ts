@@ -51,6 +51,7 @@ export function interruptionOf(
   writers: readonly Writer[],
 ): Interruption | undefined {
   if (consistency === undefined) return undefined
+
   // Skip containers that someone else has already paused, so that they are not resumed after the backup.
   const running = writers.filter(({isPaused}) => !isPaused)
   if (running.length === 0) return unit === undefined ? undefined : {consistency, kind: 'unit', targets: [unit]}
@@ -86,6 +87,7 @@ ${resume} >/dev/null`
   async function run(): Promise<Result<T, Failure>> {
     const stopsContainers = consistency === 'stop' && kind === 'containers'
     if (stopsContainers) await stops.add(targets)
+
     // In a process group of its own, the script survives a signal to the autopilot's whole group. ssh needs the terminal.
     const program = {command: 'sh', args: ['-c', script, 'sh', ...targets], host, withoutTerminal: host === undefined}
     const running = programs.uninterruptible().start(program)

@@ -19,6 +19,7 @@ export interface Titled {
 /** Returns a database's display name, such as `PostgreSQL in /srv/immich/postgres`. */
 export function titleOf({engine, name, path}: Titled): string {
   if (path === undefined) return name
+
   const title = engine === 'sqlite' ? 'SQLite' : engineOf(engine)?.title
   return `${title ?? 'database'} in ${path}`
 }

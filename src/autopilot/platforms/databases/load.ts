@@ -80,6 +80,7 @@ export function imageFor(
   host: Shell,
 ): ResultAsync<string | undefined, Failure> {
   if (container === undefined) return okAsync(undefined)
+
   const {digest, image} = container
   return host
     .run(FIND_IMAGE, {args: [imageOf(image), digest ?? image]})
@@ -106,6 +107,7 @@ export function accountFor(
   const hint = `Install the database server, or name its account with "run_as" under "databases" in the config file`
   return safeTry(async function* () {
     if (!(yield* isRootOn(host))) return ok(undefined)
+
     const account = name.includes(':') ? name : (yield* host.run(FIND_ACCOUNT, {args: [name]})).trim()
     if (!/^\d+:\d+$/.test(account)) return fail('refused', `the account ${name} does not exist on the host`, {hint})
     if (!/^0+:/.test(account)) return ok(account)
@@ -125,6 +127,7 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Resu
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '') {
       return loadIntoEmpty(load, directory, directory, host)
     }
+
     // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
     // into a new subdirectory, and then move the files up.
     const inner = `${directory}/${LOADING_FOLDER}`
@@ -158,6 +161,7 @@ function loadIntoEmpty(
     if (image === undefined) {
       const isRoot = yield* isRootOn(host)
       if (isRoot) yield* host.run(`${NEW_DIRECTORY}\nchmod 700 . && chown -- "$2" .`, {args: [directory, account]})
+
       const shell = isRoot ? userShell(host, account, directory) : new Shell(host.programs, host.host, directory)
       return loadAndCompare(dump, folder, shell)
     }
@@ -198,6 +202,7 @@ export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): 
   return safeTry(async function* () {
     const engine = engineOf(name)
     if (engine === undefined) return fail('not-supported', `${name} does not support dumps`)
+
     const {tables, warnings} = yield* engine.dumper.load(folder, contents, shell)
     const totals = yield* compareRows(contents.tables, tables)
     return ok({

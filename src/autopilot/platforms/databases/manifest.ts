@@ -42,6 +42,7 @@ export type Manifest = z.infer<typeof manifestSchema>
 /** Parses the manifest of a backup, which is empty if the backup has none. Fails with `refused` if it is malformed. */
 export function parseManifest(text: string): Result<Manifest, Failure> {
   if (text === '') return ok({dumps: [], sqlite: []})
+
   try {
     return ok(z.parse(manifestSchema, JSON.parse(text)))
   } catch {
@@ -68,5 +69,6 @@ export function totalsByDatabase(tables: RowCounts): (RowTotals & {readonly name
     const {rows = 0, filledTables = 0} = totals.get(name) ?? {}
     totals.set(name, {name, rows: rows + count, filledTables: filledTables + Math.sign(count)})
   }
+
   return [...totals.values()]
 }

@@ -45,8 +45,10 @@ function planOf(
     const login = await withSession(database, dumper, {host, writers}, ({containerName}) => okAsync(containerName))
     if (login.isOk()) return ok({...named, method: 'dump', ...defined({container: login.value})})
     if (path !== undefined && isIdle) return ok({...named, method: 'files'})
+
     const interruption = path === undefined ? undefined : interruptionOf(service, writers)
     if (interruption !== undefined) return ok({...named, method: interruption.consistency})
+
     // If no database server uses this data directory, it belongs to a stopped server or is an old copy. Its files can
     // then be backed up as they are, unless another process has them open.
     const isStopped = path !== undefined && writers.length === 0

@@ -36,6 +36,7 @@ export function waitForServer(
     for (let poll = 1; ; poll++) {
       const connected = await withSession(database, dumper, {host, writers}, () => okAsync())
       if (connected.isOk()) return ok()
+
       const {kind, message} = connected.error
       if (kind === 'interrupted' || kind === 'terminated' || kind === 'unreachable') return err(connected.error)
       if (!NOT_ACCEPTING.test(message)) return ok()

@@ -114,6 +114,7 @@ export function prepareDatabases(
             `${titleOf(dump)} now belongs to ${account} instead of ${dump.user}; if its server runs as another account, set "run_as" under "databases" and restore again`,
           )
         }
+
         loads.push({dump, directory, load: {...(yield* prepare(dump)), account}})
         continue
       }
@@ -142,6 +143,7 @@ export function prepareDatabases(
           const parent = folders.get(dump.path!)?.temporary
           // Only root can move the files that a container's user has created.
           if (load === undefined || parent === undefined || (load.image !== undefined && !isSuperuser)) continue
+
           const folder = `${parent}/${beside.size}`
           beside.set(dump, {
             folder,
@@ -298,9 +300,11 @@ function testSqlite(
       // Do not check an SQLite database that has a rollback journal. Opening the database would apply the journal, and
       // a malicious journal can make SQLite delete any file by naming it as its "super-journal".
       if (hasData(`${file}-journal`)) continue
+
       const mergesWal = hasData(`${file}-wal`)
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file
       if (mergesWal) yield* host.run(COPY_WITH_WAL, {args: [file, copy]})
+
       const {damage, tables, unchecked: reason} = yield* checkSqlite(copy, {isQuick: false, mergesWal}, host)
       if (damage !== undefined) return fail('check-failed', `${name} is damaged: ${damage}`)
       if (reason === undefined) {

@@ -76,6 +76,7 @@ export async function readApplication(
     const located = yield* await locateProject(location, programs)
     const rendered = await renderProject(location, located, true, programs)
     if (rendered.isOk()) return ok({host, ...rendered.value})
+
     const {invocation} = located
     const containers = yield* await membersOf(invocation.name, located, host, programs)
     const isDescribed = containers.some(({service}) => service !== undefined)
@@ -110,8 +111,10 @@ export async function readVolumes(
   const mounted = containers.flatMap(({mounts}) => compact(mounts.map(({volume}) => volume)))
   const used = [...new Set([...declared, ...mounted])]
   if (used.length === 0) return ok([])
+
   const listed = await programs.run({command: 'docker', args: ['volume', 'ls', '--quiet'], host})
   if (listed.isErr()) return err(listed.error)
+
   const existing = new Set(listed.value.split('\n'))
   const names = used.filter((name) => existing.has(name))
   return inspectVolumes(names, host, programs)
@@ -124,6 +127,7 @@ export async function inspectVolumes(
   programs: Programs,
 ): Promise<Result<Volume[], Failure>> {
   if (names.length === 0) return ok([])
+
   const printed = await programs.run({command: 'docker', args: ['volume', 'inspect', ...names], host})
   return printed
     .andThen((text) => parseDockerJson(text, volumesSchema))

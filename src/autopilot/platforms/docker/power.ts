@@ -52,6 +52,7 @@ export function startApplication(service: DockerService, programs: Programs): Re
       if (stopped.includes(name) || service.container !== undefined) return true
       return own === undefined ? restarts : project === undefined && isFinishedJob !== true
     }
+
     for (const container of containers.toReversed()) {
       if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
     }

@@ -96,6 +96,7 @@ export const compose: ServiceKind = {
 /** Returns the service entry that `autopilot init` proposes for a discovered Docker application. */
 export function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
   if ('compose' in identity) return {name, settings: identity}
+
   const isStopped = containers.every(({status}) => status === 'exited' || status === 'created')
   const isStateless = !containers.some((container) => hasData(container))
   return {

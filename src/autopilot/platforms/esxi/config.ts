@@ -81,6 +81,7 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
         remedy: 'rename one of them in esxi_hosts',
       })
     }
+
     if (!passwordKeys.some((key) => key in host)) {
       problems.push({message: `the ESXi host ${host.name} has no password`, remedy: 'add password_file in esxi_hosts'})
     }
@@ -88,6 +89,7 @@ export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly R
 
   for (const service of services) {
     if (service.type !== 'esxi' || hostFor(service, hosts) !== undefined) continue
+
     const message =
       service.esxi_host === undefined
         ? `the esxi_host setting of ${service.name} is missing`

@@ -8,10 +8,12 @@ export const esxi: HostKind = {
   async find(target, _programs, _pluginOf, setup) {
     return safeTry(async function* () {
       if (setup === undefined) return fail('not-supported', 'only autopilot init can add an ESXi host')
+
       const {discoverVms} = await import('./discovery.js')
       const {declare, host} = yield* setup.esxiLogin(target)
       const {invalid, vms} = yield* discoverVms(host, setup.clock, setup.signal)
       for (const name of invalid) await setup.warn(`${host.name} reports ${name} as invalid, so it was not added`)
+
       const declaration = vms.length === 0 ? undefined : declare()
       return ok(
         vms.map(({isRunning, name, uuid}): FoundService => ({

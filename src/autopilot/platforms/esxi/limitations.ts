@@ -67,6 +67,7 @@ function ofRunningVm({settings}: Context, {hasTools}: Vm, {hasPciPassthrough}: H
   if (hasPciPassthrough) {
     const text = 'ESXi cannot snapshot a running VM that uses a PCI device of the host'
     if (!isShutDown) found.push({feature: 'backup', text, remedy: PASSTHROUGH_HINT})
+
     found.push({feature: 'rollback', text, remedy: 'To update without a rollback point, set update.snapshot to false'})
   }
 

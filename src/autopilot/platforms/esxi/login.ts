@@ -61,6 +61,7 @@ export function esxiLogin(target: string, setup: Setup): ResultAsync<EsxiLogin, 
       const passwordFile = file ?? setup.keepSecret(secretName, password.reveal())
       return {section: 'esxi_hosts', entry: {name, address, user, password_file: passwordFile, fingerprint}}
     }
+
     return ok({host, declare})
   })
 }
@@ -74,6 +75,7 @@ function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Set
   return safeTry(async function* () {
     const invalid = expected.find((text) => normalizeFingerprint(text) === undefined)
     if (invalid !== undefined) return fail('usage', `--esxi-fingerprint: "${invalid}" is not a SHA-256 fingerprint`)
+
     const {fingerprintAt} = await import('./api/http.js')
     const actual = yield* fingerprintAt(address, signal)
     if (expected.some((text) => normalizeFingerprint(text) === actual)) return ok(actual)
@@ -83,9 +85,11 @@ function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Set
     if (expected.length > 0) {
       return fail('certificate-changed', `${found}, which does not match --esxi-fingerprint`, {hint: compare})
     }
+
     if (!prompt.possible) {
       return fail('certificate-untrusted', found, {hint: `${compare}. Then add: --esxi-fingerprint ${actual}`})
     }
+
     note(`${found}\n${compare}`)
     const isTrusted = yield* prompt.confirm('Trust this certificate?', '--esxi-fingerprint')
     return isTrusted ? ok(actual) : fail('certificate-untrusted', `the certificate of ${address} was not accepted`)

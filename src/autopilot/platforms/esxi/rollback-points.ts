@@ -31,6 +31,7 @@ export function rollbackPoints(context: Context): RollbackProvider {
       withSnapshots((vm, snapshots) => {
         const point = pointOf(run)
         if (snapshots.some(({name}) => name === point.id)) return okAsync(point)
+
         const description = 'The state of this VM before an update. The homelab autopilot removes this snapshot.'
         return createSnapshot(esxi, vm, {name: point.id, description, quiesce: false})
           .map(() => point)
@@ -41,6 +42,7 @@ export function rollbackPoints(context: Context): RollbackProvider {
         safeTry(async function* () {
           const snapshot = snapshots.find(({name}) => name === id)
           if (snapshot === undefined) return fail('not-found', `${vm.name} has no snapshot ${id}`)
+
           yield* revertToSnapshot(esxi, vm, snapshot)
           yield* powerOn(esxi, vm)
           return ok()

@@ -34,10 +34,12 @@ export const esxi: ServiceKind = {
   missing: (settings) => missingUpdateHost(settings, 'VM'),
   checks({esxi: vm}) {
     if (vm === undefined) return []
+
     const findProblem: GuestCheck['findProblem'] = async (autopilot, signal) => {
       const {findVmProblem} = await import('./health.js')
       return findVmProblem(vm, autopilot, signal)
     }
+
     return [{type: 'guest', guest: vm.vm, server: esxiHostname(vm.host), findProblem} satisfies GuestCheck]
   },
   limitations: esxiLimitations,

@@ -109,6 +109,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     )
     const readOnce = () => use(payload).map((value) => ({value, warnings: []}))
     if (payload.tree === undefined && payload.fileSet === undefined) return readOnce()
+
     const {containers} = files
     const busy = {
       service,
@@ -182,6 +183,7 @@ function merged(components: readonly Component[], databases: readonly Component[
     if (leftOut === undefined && directories.some((directory) => isWithin(directory, name))) {
       return {...component, mayBeEmpty: true}
     }
+
     const file = databases.find((database) => database.name === name)
     return file === undefined
       ? component

@@ -94,6 +94,7 @@ export function withDatabases<T>(
       for (const root of service.consistency === undefined ? [] : selection.paths) {
         writers.push(...(yield* writersOf(root, host)))
       }
+
       const interruption = interruptionOf(service, writers)
       return interruption === undefined
         ? use(overlay)
@@ -174,6 +175,7 @@ function overlayOf(
   if (manifest !== undefined) texts.set(MANIFEST, `${JSON.stringify(manifest, undefined, 2)}\n`)
   return safeTry(async function* () {
     for (const [name, input] of texts) yield* host.run(WRITE, {args: [`${folder}${METADATA_FOLDER}/${name}`], input})
+
     const staged = outcomes.flatMap((outcome) => outcome.staged ?? [])
     return ok({
       folder,

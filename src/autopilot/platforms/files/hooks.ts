@@ -25,6 +25,7 @@ export function withHooks<T>(
   async function runHook(hook: 'post' | 'pre', runner: Programs): Promise<Result<unknown, Failure>> {
     const line = service[hook]
     if (line === undefined) return ok()
+
     const program = {command: 'sh', args: strictShellArguments(line, files.hookFolder?.(service)), host}
     const ended = await runner.within(commandMs, (limited) => limited.run(program))
     return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))

@@ -15,6 +15,7 @@ export const PRESET_NAMES = [...PRESETS.keys()] as readonly string[]
 export function withoutPreset<T extends object>(service: T & {readonly type?: unknown}): T {
   const preset = PRESETS.get(service.type)
   if (preset === undefined) return service
+
   const {sqlite, type} = preset
   return 'compose' in service || 'container' in service
     ? {...(sqlite !== undefined && {sqlite}), ...service, type: 'docker'}

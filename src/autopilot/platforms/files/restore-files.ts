@@ -120,6 +120,7 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
   const preview = resultOf(service, request)
   const id = shortBackupId(backup.id)
   if (target !== undefined) return {preview, text: `would restore ${id} to ${target}`, warnings: []}
+
   const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this machine'}`
   const isStopped =
     part === undefined && (files.prepareRestore ?? files.stop ?? files.beforeRestore ?? files.putBack) !== undefined
@@ -174,11 +175,13 @@ function checkRequest(context: Context, request: RestoreRequest): ResultAsync<vo
         hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
       })
     }
+
     if (target === undefined) {
       yield* checkInPlace(context, request)
     } else if (!isResumed && !isEmptyOrNew(target)) {
       return fail('already-exists', `${target} is not an empty folder`, {hint: 'Choose a new folder'})
     }
+
     return ok()
   })
 }
@@ -189,6 +192,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
   const {programs} = autopilot
   return safeTry(async function* () {
     if (files.checkInPlace !== undefined) yield* await files.checkInPlace(service, programs)
+
     const roots = await restorableOf(context).unwrapOr([])
     yield* checkDisks(service.host, roots, programs)
     yield* checkUsualDisks(context, request, roots)
@@ -198,6 +202,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
       const current = yield* rootsOf(context, backup).mapErr((failed) => ({...failed, hint}))
       for (const file of chosen) {
         if (file === '/') continue
+
         yield* checkPart(context, file, [...current.keys()])
         if (undo === undefined) yield* checkOutsideGit(context, backup, file, current)
       }
@@ -230,6 +235,7 @@ function checkPart({service}: Context, chosen: string, roots: readonly string[])
       {hint},
     )
   }
+
   const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
   return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }
@@ -279,6 +285,7 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
 /** Returns the folder of a backup that holds the files of the service, or '' if there is no single one. */
 function storedFolder({isRemoved, paths}: ServiceSettings, {components = []}: RestoreRequest['backup']): string {
   if (!isRemoved) return paths.length === 1 ? paths[0]! : ''
+
   const stored = components.flatMap((component) => component.paths ?? component.name)
   const folder = commonTree(stored.filter((name) => path.isAbsolute(name) && !isWithin(name, METADATA_FOLDER)))
   return folder === '/' ? '' : folder
@@ -304,6 +311,7 @@ export function extract(
     if (isUntrusted && wasEmpty) {
       warnOnFailure(await clearFolder(folder, programs), `delete the unverified files in ${folder}`, programs)
     }
+
     // Another tar only complains about an option.
     if (unpacked.isErr()) yield* await checkTar(programs)
     return unpacked

@@ -65,6 +65,7 @@ export function partOf(root: string, listed: readonly FileEntry[]): BackupPart {
 export function tarOfPart(payload: Payload, id: string, part: BackupPart | undefined): Result<Stream, Failure> {
   return tarOf(payload, id).map((stream) => {
     if (part === undefined) return stream
+
     const read: Stream['read'] = (sink) => stream.read((bytes) => sink(subtreeOf(bytes, part)))
     return stream.subtree?.(part.path) ?? {format: 'tar', read}
   })

@@ -75,6 +75,7 @@ function withoutExcluded(
   programs: Programs,
 ): ResultAsync<readonly Component[], Failure> {
   if (selection.exclude.length === 0) return okAsync(entries)
+
   const names = entries.map(({name}) => name)
   const listed = new ResultAsync(programs.run(listingProgram(selection, names, folder)))
   return listed.map((text) => entries.filter(({name}) => isListed(name, text)))

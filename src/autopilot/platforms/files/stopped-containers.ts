@@ -58,6 +58,7 @@ export class StoppedContainers implements StopRecord {
     const {autopilot, service} = this
     const recorded = this.#recorded()
     if (recorded.length === 0) return undefined
+
     const started = await autopilot.programs.within(START_MS, async (programs) =>
       safeTry(async function* () {
         const host = new Shell(programs, service.host, undefined)
@@ -71,8 +72,10 @@ export class StoppedContainers implements StopRecord {
         )
         if (left.length === 0) return ok()
         if (obstacle !== undefined) return fail('refused', obstacle)
+
         const missing = yield* findMissingDisk(autopilot, service)
         if (missing !== undefined) return fail('refused', `no disk is mounted on ${quotedPath(missing.disk)}`)
+
         yield* host.run('docker start "$@"', {args: left.map(({id}) => id)})
         return ok()
       }),

@@ -77,6 +77,7 @@ export function tarWarnings(program: Program, ended: Ended, reading: TarReading)
 
 function isAboutDeletion(line: string, isFromListing: boolean): boolean {
   if (!MISSING.test(line)) return REMOVED.test(line)
+
   // tar reports a missing file as an error only if it is among its arguments, which include the database dumps.
   const isError = line.startsWith('tar: ') && !line.includes(': Warning: ')
   return !isError || (isFromListing && ABOUT_FILE.test(line))

@@ -50,6 +50,7 @@ async function readTar(
     }
 
     if (!isSilent || !(await tar.ended).stderr.includes(SORTED)) return
+
     tar = start(program, programs)
     yield* tar.process.stdout as Chunks
   }

@@ -46,6 +46,7 @@ export function processFolder({holder}: Pick<AutopilotState, 'holder'>): string 
 /** Lets the current user read and delete restored files, whose original permissions might not allow that. */
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
   if (!fs.existsSync(folder)) return
+
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
   const unlocked = await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))
   ignoreFailure(unlocked, 'a file that stays locked fails the step that reads or deletes it')
@@ -72,6 +73,7 @@ export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' |
     const holder = /^homelab-process-(.+)-\w+$/.exec(name)?.[1]?.replaceAll('_', ' ')
     const isRunOver = run !== undefined && state.runs(1, run).length > 0 && !state.activeRuns().has(run)
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
+
     const folder = path.join(TEMPORARY, name)
     // eslint-disable-next-line no-restricted-globals -- os.userInfo() throws for a user without a passwd entry
     const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === process.geteuid?.()

@@ -71,6 +71,7 @@ export function pipeInto(
     if (read.isErr() && (failed === undefined || isReplicaAtFault(read.error))) return err(read.error)
     return failed === undefined ? ok() : err(failed)
   }
+
   return new ResultAsync(pipe())
 }
 

@@ -54,12 +54,14 @@ export function checkUsualDisks(
 ): ResultAsync<void, Failure> {
   const {allowsOtherDisk, backup, missing, part, undo} = request
   if (allowsOtherDisk || undo !== undefined) return okAsync()
+
   const chosen = missing ?? [part?.path ?? '/']
   const isWritten = ({name}: Component): boolean =>
     (roots.length === 0 || roots.some((root) => isWithin(name, root))) &&
     chosen.some((path) => isWithin(path, name) || isWithin(name, path))
   return findMissingDisk(autopilot, service, isWritten, backup).andThen((found) => {
     if (found === undefined) return ok()
+
     const {disk, mountPoint, name} = found
     return fail('refused', `cannot restore ${quotedPath(name)}: its disk is not mounted on ${quotedPath(disk)}`, {
       hint: prose`Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,

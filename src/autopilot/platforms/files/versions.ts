@@ -45,6 +45,7 @@ export function findVersions(
     const warnings: string[] = []
     for (const backup of found.filter(isAsTrusted).sort((a, b) => b.time - a.time)) {
       if (searched.has(backup.run)) continue
+
       const read = await versionIn(autopilot, service, backup, path)
       if (read.isErr()) {
         warnings.push(`cannot search the backup ${shortBackupId(backup.id)}: ${read.error.message}`)
@@ -54,6 +55,7 @@ export function findVersions(
       searched.add(backup.run)
       const version = read.value
       if (version === undefined || versions.some(({fingerprint}) => fingerprint === version.fingerprint)) continue
+
       versions.push(version)
       if (isLast(version)) break
     }
@@ -72,6 +74,7 @@ export function versionIn(
   return listFiles(autopilot, service, backup, {paths: [path]}).map((listed) => {
     const files = listed.filter((file) => file.type !== 'directory' && isWithin(file.path, path))
     if (files.length === 0) return undefined
+
     const lines = files.map((file) =>
       JSON.stringify([file.path, file.link, file.sizeBytes, file.sha256 ?? file.modifiedAt]),
     )

@@ -52,6 +52,7 @@ export class GuestAgent {
       if (status.isErr()) return err(status.error)
       if (!status.value.exited) return undefined
       if (status.value.exitcode === 0) return ok(decoded(status.value['out-data']))
+
       const reason = trimmedLines(decoded(status.value['err-data'])).slice(-3).join('; ')
       return fail('task-failed', `a command in the VM failed${reason === '' ? '' : `: ${reason}`}`)
     }
@@ -76,6 +77,7 @@ export class GuestAgent {
       .andThen((output) => {
         const answer = /\{"return":.*/.exec(output)?.[0]
         if (answer !== undefined) return parse(answer)
+
         const reason = /error: (.*)/.exec(output)?.[1] ?? 'the guest agent does not answer'
         const isDisabled = /has been disabled|is not allowed|has not been found/.test(reason)
         return fail('task-failed', reason, isDisabled ? {details: {reason: 'agent-command-disabled'}} : {})

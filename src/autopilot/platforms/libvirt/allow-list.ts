@@ -129,6 +129,7 @@ export function forbiddenElements(parent: Element, allowance: AllowedResources, 
     const path = parentPath.replace(/backingStore\/$/, '') + element.nodeName
     const rule = DEVICE_DETAIL.test(path) ? always : RULES.get(path)
     if (rule === 'contents') return []
+
     // Reject XML attributes with a namespace prefix. libvirt treats `x:type` as `type`, so a prefix could bypass the
     // allow list.
     const hasPrefix = [...element.attributes].some(({name}) => name.includes(':'))
@@ -144,6 +145,7 @@ export function describeElement(element: Element): string {
   for (let node = element; !['devices', 'domain'].includes(node.nodeName); node = node.parentNode as Element) {
     names.unshift(node.nodeName)
   }
+
   const type = attribute(element, 'type')
   return `${names.join('/') || element.nodeName}${type === undefined ? '' : ` (${type})`}`
 }

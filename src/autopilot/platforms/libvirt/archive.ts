@@ -42,9 +42,11 @@ export class DomainArchive {
     let number = 0
     for await (const {entry, take} of readEntries(bytes)) {
       if (++number > MAX_ENTRIES) throw new Error(`the backup of the VM has more than ${MAX_ENTRIES} files`)
+
       const start = Buffer.alloc(Math.min(entry.size, MAX_HEADER_BYTES))
       const converted = convert(entry, number)
       if (converted !== undefined) yield* encodeEntry(converted, withStartCopied(entry, take, start))
+
       this.#record(entry, number, start)
     }
 
@@ -54,10 +56,12 @@ export class DomainArchive {
   #record({link = '', path: stored, type}: TarEntry, number: number, start: Buffer): void {
     const path = toText(stored)
     if (this.paths.has(path)) return
+
     this.paths.add(path)
     if (type === 'link') this.#links.set(path, absoluteName(toText(link)))
     if (type === 'symlink') this.#links.set(path, posix.resolve(posix.dirname(path), toText(link)))
     if (type !== 'file') return
+
     this.files.set(path, {number, qcow2: readQcow2Header(start)})
     if (posix.dirname(path) === CONFIG_FOLDER && path.endsWith('.homelab')) this.#definition ??= start.toString()
   }
@@ -90,9 +94,11 @@ export class DomainArchive {
       if (chain.some(({number}) => number === found.value.number)) {
         return err(unusable(`the disk image ${image.path} is its own backing image`))
       }
+
       chain.push(found.value)
       const {backingFile, backingFormat} = (found.value.format === 'qcow2' && found.value.qcow2) || {}
       if (backingFile === undefined || !isOpenEnded || image !== pending.at(-1)) continue
+
       const path = posix.resolve(posix.dirname(image.path), backingFile)
       const probed = this.files.get(this.resolve(path))?.qcow2 === undefined ? 'raw' : 'qcow2'
       pending.push({path, format: backingFormat ?? probed})
@@ -137,6 +143,7 @@ function withStartCopied(entry: TarEntry, take: Take, start: Buffer): Take {
       let position = offset
       for await (const part of take(length)) {
         if (position < start.length) start.set(part.subarray(0, start.length - position), position)
+
         position += part.length
         yield part
       }

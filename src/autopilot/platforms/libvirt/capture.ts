@@ -40,6 +40,7 @@ export function takeInventory(service: ServiceSettings, domain: Domain): ResultA
     const images: string[] = []
     for (const disk of disks) {
       if (images.includes(disk.images[0]?.path ?? '')) continue
+
       const chain = yield* chainOf(host, disk)
       images.push(...chain.flatMap(({dataFile, path}) => (dataFile === undefined ? [path] : [path, dataFile])))
     }
@@ -51,9 +52,11 @@ export function takeInventory(service: ServiceSettings, domain: Domain): ResultA
     if (isActive && tpm === undefined && candidates.length > 0) {
       leftOut.set('TPM', unprotected('TPM', `no TPM state files were found in ${candidates.join(' or ')}`))
     }
+
     if (disks.length > 0 && images.length === 0) {
       leftOut.set('disks', unprotected('disks', 'no disk of the VM is an image file'))
     }
+
     return ok({
       uuid: textAt(current, 'uuid'),
       paths: [definitionFile(domain.name), ...(yield* checkPaths(service, files, host.programs))],

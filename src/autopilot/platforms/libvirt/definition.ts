@@ -76,6 +76,7 @@ function readDisk(element: Element): Disk {
   while (layer !== undefined && (attribute(layer, 'type') ?? 'file') === 'file') {
     const path = attribute(find(layer, 'source'), 'file')
     if (path === undefined) break
+
     images.push({path: posix.resolve('/', path), format: format ?? 'raw'})
     layer = find(layer, 'backingStore')
     format = attribute(find(layer, 'format'), 'type')
@@ -135,6 +136,7 @@ export function emulatedTpmOf(domain: Element): Element | undefined {
 export function tpmCandidates(domain: Element): string[] {
   const backend = emulatedTpmOf(domain)
   if (backend === undefined) return []
+
   const source = attribute(find(backend, 'source'), 'path')
   if (source !== undefined) return [posix.resolve('/', source)]
   return TPM_FOLDERS.map((folder) => posix.join(folder, textAt(domain, 'uuid')))
@@ -181,6 +183,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
 function leftOutOfDisk(disk: Disk): LeftOut[] {
   const {element, images, target} = disk
   if (images.length > 0) return isEncrypted(disk) ? [missingKey(`disk ${target}`)] : []
+
   const type = attribute(element, 'type')
   const leftOut =
     type === 'file' ? 'the disk has a backing image that is not a file' : `this is a ${type} disk, not an image file`

@@ -49,6 +49,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
       beforeRestore: async () =>
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
+
           yield* checkOff(service, domain)
           // An interrupted `--undo` may already have put the VM's old XML definition in this file. Do not overwrite it
           // with the current definition.
@@ -66,11 +67,13 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
       safeTry(async function* () {
         const plan = yield* restorerFor(undefined).planRestore(request)
         if (!request.inPlace || request.undo !== undefined || (yield* overwritesData(domain, request))) return ok(plan)
+
         const text = `would restore the deleted VM ${domain.name} from ${shortBackupId(request.backup.id)}`
         return ok({preview: plan.preview, text, warnings: plan.warnings})
       }),
     restore(request, context) {
       if (!request.inPlace || request.undo !== undefined) return restorerFor(undefined, true).restore(request, context)
+
       const archive = new DomainArchive()
       const open: RestoreRequest['open'] = () => request.open().map((payload) => inspected(payload, archive))
       return safeTry(async function* () {
@@ -90,6 +93,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
 function overwritesData(domain: Domain, {backup: {components}}: RestoreRequest): ResultAsync<boolean, Failure> {
   return safeTry(async function* () {
     if (components === undefined || (yield* domain.exists())) return ok(true)
+
     const paths = components.map(({name}) => name).filter((name) => name.startsWith('/'))
     return ok((yield* domain.host.firstExisting(paths)) !== undefined)
   })
@@ -97,6 +101,7 @@ function overwritesData(domain: Domain, {backup: {components}}: RestoreRequest):
 
 function inspected({stream}: Payload, archive: DomainArchive): Payload {
   if (stream === undefined) return {}
+
   const read: Stream['read'] = (sink) => stream.read((bytes) => sink(archive.through(bytes, (entry) => entry)))
   return {stream: {format: stream.format, read}}
 }
@@ -114,6 +119,7 @@ function checkOff({name}: ServiceSettings, domain: Domain): ResultAsync<void, Fa
         hint: prose`Shut the VM down first: ${homelab`autopilot stop ${name}`}`,
       })
     }
+
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
     return fail('refused', `${action}: libvirt has a saved memory state for the VM`, {
       hint: 'Start the VM and shut it down, or discard its saved memory state with virsh managedsave-remove',
@@ -148,8 +154,10 @@ function restorablePaths(
   return safeTry(async function* () {
     const present = yield* domain.persistentIfExists()
     if (stored.length > 0) yield* checkIdentity(domain, present, archive)
+
     const own = present === undefined ? [] : await filesOf(domain, present)
     if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
+
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
     // On Unraid, let the restore write to the VM's folder in /mnt/user/domains, if that share is available. List the
     // VM's folder rather than the share: the share can be a symbolic link, and a restore does not follow a listed path
@@ -171,6 +179,7 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
   for (const disk of disksOf(definition)) {
     for (const {dataFile, path} of await chainOf(host, disk).unwrapOr([])) paths.push(path, dataFile)
   }
+
   const files = [...new Set(compact(paths))]
   return withLinkTargets(files, host.host, host.programs)
 }
@@ -194,6 +203,7 @@ function checkOtherDomains(
           hint: `Use --as NAME, or rename the VM to ${name} again`,
         })
       }
+
       const shared = writtenImages(definition).find((path) => archive.paths.has(path) && !own.includes(path))
       if (shared !== undefined) {
         return fail('refused', `cannot overwrite ${shared}: it is a disk of the VM ${other}`, {
@@ -215,6 +225,7 @@ function checkIdentity(
     if (textAt(saved, 'name') !== name || !archive.files.has(definitionFile(name))) {
       return err({...unusable(`this is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
     }
+
     if (present === undefined || textAt(present, 'uuid') === textAt(saved, 'uuid')) return ok()
     return fail('refused', `cannot overwrite ${name}: the backup is of an earlier VM with the same name`, {
       hint: 'Use --as NAME, or delete the current VM first',

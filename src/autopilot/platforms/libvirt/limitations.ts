@@ -26,10 +26,12 @@ export function domainLimitations(domain: Domain): ResultAsync<Limitation[], Fai
         remedy: 'Back up the data from inside the VM',
       })
     }
+
     for (const disk of disks) {
       const chain = yield* chainOf(domain.host, disk)
       const isPlain = chain.every(({dataFile, format}) => dataFile === undefined && ['qcow2', 'raw'].includes(format))
       if (isPlain && !isEncrypted(disk)) continue
+
       limitations.push({
         feature: 'restore-test',
         text: `restore tests and --as do not work, because disk ${disk.target} is encrypted, has an external data file, or is neither raw nor qcow2`,

@@ -77,6 +77,7 @@ export function convertDefinition(
     if (type !== 'kvm' && type !== 'qemu') {
       return err(unsupported(`the VM has the type ${type}, but only kvm and qemu are supported`))
     }
+
     const lacks = leftOutOf(definition).map(({name}) => name)
     const moves = [
       ...(yield* moveDisks(definition, archive, guest)),
@@ -92,6 +93,7 @@ export function convertDefinition(
         unsupported(`the VM's ${firmware.nodeName} setting refers to firmware that is not installed on this host`),
       )
     }
+
     const removed = new Set(forbidden.map((element) => describeElement(element)))
     for (const element of forbidden) remove(element)
     return ok({moves, lacks, removed: [...removed]})
@@ -113,8 +115,10 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
     }
 
     if (isEncrypted(disk)) return err(unsupported(`disk ${disk.target} is encrypted`))
+
     const chain = archive.chainOf(disk)
     if (chain.isErr()) return err(chain.error)
+
     let below: Image | undefined
     for (const archived of chain.value.toReversed()) {
       const move = moveOf(archived, imageOf(archived).path, below)
@@ -127,6 +131,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
           ),
         )
       }
+
       moves.set(move.number, move)
       below = imageOf(archived)
     }
@@ -156,6 +161,7 @@ function moveNvram(definition: Element, archive: DomainArchive, {folder}: NewGue
   const saved = nvramOf(definition)
   const element = find(definition, 'os/nvram') ?? (saved && append(find(definition, 'os')!, 'nvram'))
   if (element === undefined) return ok([])
+
   const path = `${folder}/nvram.fd`
   element.removeAttribute('type')
   element.textContent = path
@@ -169,10 +175,12 @@ function moveTpm(definition: Element, archive: DomainArchive, {folder, tpmFolder
   const saved = tpmCandidates(definition).find((path) => archive.paths.has(path))
   const backend = emulatedTpmOf(definition)
   for (const tpm of findAll(definition, 'devices/tpm')) if (tpm !== backend?.parentNode) remove(tpm)
+
   const source = find(backend, 'source')
   const target = source === undefined ? tpmFolder : `${folder}/tpm`
   source?.setAttribute('path', target)
   if (saved === undefined) return []
+
   const root = archive.resolve(saved)
   return [...archive.files].flatMap(([path, {number}]) => {
     const name = posix.relative(root, path)
@@ -189,7 +197,9 @@ function replaceIdentity(definition: Element, {emulator, isIsolated, name, uuid}
   // Have libvirt assign a new VM generation ID, which tells a Windows guest that it was restored from a backup.
   if (hasGenerationId) append(definition, 'genid')
   if (emulator !== undefined) append(devicesOf(definition), 'emulator', {}, emulator)
+
   for (const loader of findAll(definition, 'os/loader')) if (loader.textContent) loader.setAttribute('readonly', 'yes')
+
   // Use libvirt's default actions, so that a guest that crashes or powers off stays off and writes no core dump.
   removeAll(definition, 'on_poweroff', 'on_crash')
   if (isIsolated) removeAll(definition, 'title', 'description', 'metadata')
@@ -210,6 +220,7 @@ function replaceConnections(definition: Element, {folder, isIsolated}: NewGuest)
 
   append(devices, 'serial', {type: 'pty'})
   if (hasDisplay) append(devices, 'graphics', {type: 'vnc', autoport: 'yes', listen: '127.0.0.1'})
+
   for (const nic of findAll(devices, 'interface')) {
     removeAll(nic, 'link', 'target', 'virtualport/parameters')
     append(nic, 'link', {state: 'down'})
@@ -222,6 +233,7 @@ function showBiosOnConsole(definition: Element): void {
   const isPc = ['x86_64', 'i686'].includes(attribute(find(os, 'type'), 'arch') ?? '')
   if (os === undefined || !isPc || os.hasAttribute('firmware')) return
   if (childrenOf(os).some(({nodeName}) => nodeName === 'loader')) return
+
   removeAll(os, 'bios')
   append(os, 'bios', {useserial: 'yes'})
 }

@@ -67,6 +67,7 @@ function addMark(definition: Element, {folder, run}: Mark): void {
   const mark = definition.ownerDocument!.createElementNS(MARK_NAMESPACE, 'homelab:restore')
   mark.setAttribute('folder', folder)
   if (run !== undefined) mark.setAttribute('run', run)
+
   ;(find(definition, 'metadata') ?? append(definition, 'metadata')).appendChild(mark)
 }
 
@@ -107,6 +108,7 @@ export function planGuest(
 function imageFolderOf(definition: Element | undefined): string | undefined {
   const image = definition && disksOf(definition).flatMap(({images}) => images)[0]
   if (image === undefined) return undefined
+
   const folder = posix.dirname(image.path)
   return posix.basename(folder) === textAt(definition, 'name') ? posix.dirname(folder) : folder
 }
@@ -128,12 +130,15 @@ export function checkGuest(
         ? ok()
         : fail('already-exists', `a VM named ${name} already exists`, {hint})
     }
+
     const probed = (yield* host.shell(PROBE_FOLDER, [folder])).trim()
     if (probed === 'used') return fail('already-exists', `${folder} exists and is not an empty folder`, {hint})
+
     const [blocks = 0, blockBytes = 0, totalBlocks] = probed.split(' ').map(Number)
     const freeBytes = blocks * blockBytes
     // Skip the free space check if the filesystem reports no size, as some network filesystems do.
     if (!totalBlocks || freeBytes >= neededBytes + RESERVE_BYTES) return ok()
+
     const needed = formatSize(neededBytes + RESERVE_BYTES)
     const message = `the restore needs ${needed} in ${folder}, but only ${formatSize(freeBytes)} are free`
     return fail('no-capacity', message, {hint: 'Free some space, or set backup_paths to another folder'})
@@ -186,14 +191,17 @@ function fill(
     const definition = yield* archive.definition()
     const conversion = yield* convertDefinition(definition, archive, guest)
     for (const move of conversion.moves) yield* applyMove(host, folder, move)
+
     yield* host.shell('rm -f -- "$1"/incoming-*', [folder])
     for (const element of markElements(definition)) remove(element)
+
     addMark(definition, {folder, run})
     yield* host.define(definition)
     yield* checkAllowed(host, guest)
     if (run === undefined) {
       yield* host.domain(guest.name).virsh('metadata', '--config', '--remove', '--uri', MARK_NAMESPACE)
     }
+
     return ok(conversion)
   })
 }
@@ -203,6 +211,7 @@ function fill(
  */
 function withNumberedName({extents, size, type}: TarEntry, number: number): TarEntry | undefined {
   if (type !== 'file') return undefined
+
   const file = {...privateFile(`/incoming-${number}`, size), mtime: String(Math.floor(Date.now() / 1000))}
   return extents === undefined ? file : {...file, extents}
 }
@@ -210,6 +219,7 @@ function withNumberedName({extents, size, type}: TarEntry, number: number): TarE
 function applyMove(host: LibvirtHost, folder: string, {number, path, rebase}: FileMove): ResultAsync<unknown, Failure> {
   const moved = host.shell(MOVE, [`${folder}/incoming-${number}`, path])
   if (rebase === undefined) return moved
+
   const backing = rebase.to === undefined ? ['-b', ''] : ['-b', rebase.to.path, '-F', rebase.to.format]
   // With -u, qemu-img only rewrites the header, and does not open the old backing file.
   return moved.andThen(() => host.shell('qemu-img rebase -u -f qcow2 "$@"', [...backing, path]))
@@ -243,6 +253,7 @@ export function deleteGuest(host: LibvirtHost, name: string): ResultAsync<void, 
     const definition = yield* domain.persistentIfExists()
     const mark = definition && markOf(definition)
     if (mark === undefined) return ok()
+
     yield* domain.destroy()
     const tpmFolders = TPM_FOLDERS.map((folder) => `${folder}/${textAt(definition, 'uuid')}`)
     yield* host.shell('rm -rf -- "$@"', [mark.folder, ...tpmFolders])

@@ -85,11 +85,13 @@ export function addOverlays(domain: Domain, run?: string): ResultAsync<unknown, 
     const overlays: string[] = []
     const specs = disksOf(yield* domain.current()).flatMap(({images: [top], isReadOnly, target}) => {
       if (top === undefined || isReadOnly) return ['--diskspec', `${target},snapshot=no`]
+
       const overlay = run === undefined ? top.path + BACKUP_SUFFIX : `${withoutRun(top.path)}.homelab-${run}`
       overlays.push(overlay)
       return ['--diskspec', `${target},snapshot=external,file=${overlay.replaceAll(',', ',,')}`]
     })
     if (overlays.length === 0) return ok('')
+
     // Delete any leftover qcow2 overlay files. They remain if an earlier merge into the disk was killed just before it
     // finished.
     yield* domain.host.shell('rm -f -- "$@"', overlays)
@@ -118,6 +120,7 @@ export function mergeOverlays(domain: Domain): ResultAsync<void, Failure> {
     const definition = yield* domain.current()
     const disks = disksOf(definition).filter(({images: [top]}) => top !== undefined && isOverlay(top.path))
     if (disks.length === 0) return ok()
+
     const needed: readonly unknown[] = yield* savedRuns(domain, definition)
     for (const disk of disks) {
       const {chain, overlays} = yield* ownLayers(domain, disk)
@@ -146,6 +149,7 @@ function merge(domain: Domain, target: string, chain: readonly Image[], index: n
     for (const disk of disksOf(definition)) {
       if (disk.target === target) setImages(disk.element, chain.toSpliced(index, 1))
     }
+
     yield* host.define(definition)
     return host.shell('rm -f -- "$1"', [overlay.path])
   })

@@ -28,6 +28,7 @@ export interface Qcow2Header {
  */
 export function readQcow2Header(start: Buffer): Qcow2Header | undefined {
   if (start.length < VERSION_3_BYTES || start.readUInt32BE(0) !== MAGIC) return undefined
+
   const version = start.readUInt32BE(4)
   const nameOffset = Number(start.readBigUInt64BE(8))
   const nameEnd = nameOffset + start.readUInt32BE(16)

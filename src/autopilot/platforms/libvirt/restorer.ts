@@ -33,6 +33,7 @@ export function domainRestorer(
 
   function guestFor({as = `${service.name}-restored`}: RestoreRequest): ResultAsync<NewGuest, Failure> {
     if (VALID_NAME.test(as)) return planGuest(service, original, as, false)
+
     const hint = 'Use up to 100 letters, digits and the characters _ . + -, starting with a letter'
     return failAsync('usage', `--as: ${shellWord(as)} is not a valid name for a VM`, {hint})
   }
@@ -45,6 +46,7 @@ export function domainRestorer(
     if (request.inPlace || request.target !== undefined) return files.planRestore(request)
     return safeTry(async function* () {
       if (yield* isDeleted(request)) return files.planRestore({...request, inPlace: true})
+
       const guest = yield* guestFor(request)
       yield* checkGuest(original.host, guest, request.backup.sizeBytes)
       const text = `would restore ${shortBackupId(request.backup.id)} as the new VM ${guest.name} in ${guest.folder}`
@@ -54,6 +56,7 @@ export function domainRestorer(
 
   function restore(request: RestoreRequest, context: RestoreContext): ResultAsync<RestoreResult, Failure> {
     if (request.inPlace || request.target !== undefined) return files.restore(request, context)
+
     const {before, restored} = context.progress
     return safeTry(async function* () {
       if (restored !== undefined) return ok(restored)

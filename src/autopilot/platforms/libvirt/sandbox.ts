@@ -46,9 +46,11 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
       for (const name of yield* host.domainNames()) {
         const run = runOfTestGuest(name)
         if (run === undefined || !isSelected(run)) continue
+
         const definition = yield* host.domain(name).persistent()
         const mark = markOf(definition)
         if (mark?.run !== run) continue
+
         guests.push(
           testGuest({name, uuid: textAt(definition, 'uuid'), folder: mark.folder, firmware: [], isIsolated: true}),
         )
@@ -65,8 +67,10 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
       if (definition === undefined) return ok(unknown)
       if (!hasAgentChannel(definition)) return ok({silent: 'the VM has no guest agent'})
       if ((yield* original.state()) !== 'running') return ok(unknown)
+
       const agent = agentOf(textAt(definition, 'uuid'))
       if ((await agent.ping()).isErr()) return ok({silent: "the VM's guest agent does not answer"})
+
       const ran = await agent.execute('true')
       if (ran.isOk()) return ok({})
       return ok({shell: isShellRefused(ran.error) ? 'refused' : 'unknown'})
@@ -98,6 +102,7 @@ function start(domain: Domain): ResultAsync<void, Failure> {
         `the VM needs ${formatSize(neededBytes)} of memory, but only ${formatSize(freeBytes)} are free`,
       )
     }
+
     yield* domain.virsh('start').mapErr((failed) => (HOST_FAULT.test(failed.message) ? notTestable(failed) : failed))
     return ok()
   })
@@ -116,6 +121,7 @@ function watch(domain: Domain, folder: string, {timing}: Autopilot, signal: Abor
   return safeTry(async function* () {
     const seen = yield* await watchBoot(vm, timing, signal)
     if (seen !== undefined) return ok(seen)
+
     const message = `the VM was restored and ran for ${WATCH_MINUTES} minutes, but showed no sign that it has booted`
     const hint = 'Install the QEMU guest agent in the VM, or enable a login on its first serial port'
     return err(notTestable(failure('check-failed', message, {hint})))

@@ -58,6 +58,7 @@ export function rollbackLimitation(definition: Element): Limitation | undefined 
  */
 export function allowsInternalSnapshot(definition: Element): boolean {
   if (['devices/hostdev', 'devices/filesystem'].some((path) => find(definition, path) !== undefined)) return false
+
   const hasFirmwareState = nvramOf(definition) !== undefined || emulatedTpmOf(definition) !== undefined
   const tops = disksOf(definition).flatMap(({images, isReadOnly}) => (isReadOnly ? [] : images.slice(0, 1)))
   return !hasFirmwareState && tops.every(({format, path}) => format === 'qcow2' && !isOverlay(path))
@@ -107,6 +108,7 @@ function keep(domain: Domain, run: string): ResultAsync<RollbackPoint, Failure> 
   return safeTry(async function* () {
     const runs = (yield* rollbackPoints(domain)).map((known) => known.run)
     if (runs.includes(run)) return ok(point)
+
     // A killed backup may have left its temporary qcow2 overlay on the disk.
     yield* mergeOverlays(domain)
     const definition = yield* domain.current()
@@ -146,6 +148,7 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): ResultAsync<v
   return safeTry(async function* () {
     const points = yield* rollbackPoints(domain)
     if (!points.some((point) => point.run === run)) return fail('not-found', `${name} has no snapshot ${id}`)
+
     const definition = yield* domain.persistent()
     const emptied: string[][] = []
     const discarded: string[] = []
@@ -155,6 +158,7 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): ResultAsync<v
       // Do not roll back a disk that was added after the update, because the update's snapshot does not include it.
       if (index < 0 && !disk.images.some(({path}) => runOfOverlay(path) === run)) continue
       if (index < 0) return foreignSnapshot(name, disk.target)
+
       const below = chain[index + 1]!
       emptied.push([chain[index]!.path, below.path, below.format])
       discarded.push(...chain.slice(0, index).map(({path}) => path))
@@ -165,6 +169,7 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): ResultAsync<v
     yield* domain.destroy()
     yield* host.define(definition)
     for (const args of emptied) yield* host.shell(EMPTY_OVERLAY, args)
+
     yield* host.shell(LOAD_STATE, [stateFile(definition, run), tpm])
     const newerStates = compact(discarded.map((path) => runOfOverlay(path))).map((newer) =>
       stateFile(definition, newer),
@@ -191,7 +196,9 @@ function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): 
     if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? ''))) {
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
     }
+
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
+
     // Delete the snapshot's record before merging its qcow2 overlays. Otherwise, if the merge is interrupted, a user
     // could roll back to a half-merged disk.
     yield* deleteStates(domain, definition, [run])

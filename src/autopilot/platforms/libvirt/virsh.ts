@@ -73,8 +73,10 @@ export class LibvirtHost {
         const source = find(layer, 'source')!
         const file = (yield* fileOf(attribute(source, 'pool'), attribute(source, 'volume'))).trim()
         if (!file.startsWith('/')) continue
+
         layer.setAttribute('type', 'file')
         for (const name of ['mode', 'pool', 'volume']) source.removeAttribute(name)
+
         source.setAttribute('file', file)
       }
 

@@ -31,6 +31,7 @@ export function findAll(parent: Element | undefined, path: string): Element[] {
   for (const name of path.split('/')) {
     found = found.flatMap((element) => childrenOf(element).filter(({nodeName}) => nodeName === name))
   }
+
   return found
 }
 
@@ -51,6 +52,7 @@ export function attribute(element: Element | undefined, name: string): string | 
 export function append(parent: Element, name: string, attributes: Record<string, string> = {}, text = ''): Element {
   const child = parent.ownerDocument!.createElement(name)
   for (const [key, value] of Object.entries(attributes)) child.setAttribute(key, value)
+
   child.textContent = text
   parent.appendChild(child)
   return child

@@ -33,9 +33,11 @@ export class ArchiveCheck {
       // always shorter.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue
+
       this.#continuesAfterEnd ||= this.#hasEnded
       const {name, sparseBytes, storedBytes} = piece.header
       if ((sparseBytes ?? storedBytes) === 0) continue
+
       this.#hasData = true
       for (const path of this.#missing.keys()) if (isWithin(absoluteName(name), path)) this.#missing.delete(path)
     }
@@ -50,9 +52,11 @@ export class ArchiveCheck {
     if (this.#splitter.defect !== undefined) {
       return `the data is not an uncompressed tar archive (${this.#splitter.defect})`
     }
+
     if (!this.#splitter.isComplete) return 'the archive is truncated'
     // tar stops extracting at the first end-of-archive marker, so any data after it would be lost in a restore.
     if (this.#continuesAfterEnd) return 'the data consists of several tar archives instead of one'
+
     const missingComponents = [...this.#missing.values()].join(', ')
     if (this.#missing.size > 0) return `the archive has no data for ${missingComponents}`
     return this.#hasData ? undefined : 'the archive contains no data'

@@ -62,6 +62,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Resu
     const name = nameFor(guest, request, guests)
     const replaces = inPlace && guests.includes(guest)
     if (!inPlace && !isResumed && guests.includes(name)) return err(nameTaken(name))
+
     const preview = {service, backup: backup.id, guest: name, inPlace: replaces}
     const id = shortBackupId(backup.id)
     if (!replaces) return ok({preview, text: `would restore ${id} as the new guest ${name}`, warnings: []})
@@ -90,6 +91,7 @@ export function restoreGuest(
     const guests = yield* host.guests()
     const name = nameFor(guest, request, guests)
     if (!inPlace && guests.includes(name)) return err(nameTaken(name))
+
     const isMovedAside = guests.includes(replacedName(guest, staged ?? '')) || !guests.includes(guest)
     const isPartial = before !== undefined && (before.isPartial === true || isMovedAside)
     let wasRunning = before?.wasRunning === true
@@ -173,6 +175,7 @@ function stage(
   return safeTry(async function* () {
     const stream = yield* tarOf(yield* open(), backup.id)
     for (const leftover of guests.filter((other) => other.startsWith(prefix))) yield* host.delete(leftover)
+
     const staged = prefix + shortHash(randomUUID())
     yield* importGuest(host, staged, name !== guest, stream)
     return ok(staged)
@@ -207,6 +210,7 @@ async function abandon({guest, host}: PluginGuest, start: boolean): Promise<Rest
   for (const leftover of leftovers) {
     warnOnFailure(await host.delete(leftover), `delete the imported guest ${leftover}`, host.programs)
   }
+
   const started = start ? await host.power(guest, 'start') : ok()
   const message = started.isOk()
     ? `the restore was interrupted before it replaced ${guest}, which is unchanged`
@@ -246,6 +250,7 @@ function dropReplaced(
   })
   return safeTry(async function* () {
     if (!inPlace || !(yield* host.guests()).includes(replaced)) return ok(restored)
+
     const unsaved = (yield* host.components(replaced)).filter(({name}) => !saved.has(name)).map(({name}) => name)
     if (unsaved.length > 0) return ok(kept(`the backup does not contain ${unsaved.join(', ')}`))
     return host.delete(replaced).map(() => restored)

@@ -26,6 +26,7 @@ export function pluginSnapshots(host: PluginHost, guest: string): RollbackProvid
         // Replace a snapshot left by an interrupted attempt, because it may cover only some disks. This is safe, since
         // the update has not started yet.
         if (yield* exists(snapshot)) yield* host.call('snapshot_delete', {guest, snapshot})
+
         yield* host.call('snapshot_create', {guest, snapshot})
         yield* host.confirm(yield* exists(snapshot), 'snapshot_create', `${snapshot} does not exist`)
         return ok(point)

@@ -85,6 +85,7 @@ export function exportGuest(
     if (defect !== undefined) {
       return fail('check-failed', `plugin ${host.plugin.name} exported an unusable archive of ${guest}: ${defect}`)
     }
+
     return stored.andThen(() => answer.map(({warnings = []}) => warnings))
   })
 }
@@ -117,6 +118,7 @@ export function importGuest(
         const error = await new Promise<Error | null | undefined>((done) => stdin.write(chunk, done))
         isCutOff = error instanceof Error
         if (error) throw error
+
         sentBytes += chunk.length
       }
     })
@@ -124,9 +126,11 @@ export function importGuest(
     // input only now.
     stdin.end()
     if (read.isErr() && !isCutOff) cancel()
+
     const answer = await importing
     if (read.isErr() && (!isCutOff || isReplicaAtFault(read.error))) return err(read.error)
     if (answer.isErr()) return err(answer.error)
+
     const {bytes} = answer.value
     return host.confirm(!isCutOff && bytes === sentBytes, 'import', `the plugin read only ${bytes} bytes of the backup`)
   })

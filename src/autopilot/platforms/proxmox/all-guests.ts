@@ -31,6 +31,7 @@ export class AllGuests {
     const before = state.guests()
     const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before, isQuick)
     if (read.isErr() && before.length === 0) return err(read.error)
+
     // If the cluster is unreachable, use the stored list of guests. Match them to services again, because the config
     // file may have changed.
     const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
@@ -52,6 +53,7 @@ export class AllGuests {
     const inventory = pve.repository(Inventory)
     const found = await inventory.current({})
     if (found.isErr()) return err(found.error)
+
     const {restoreTests} = this.autopilot.settings
     const backedUp = before.filter((known) => !known.isGone && this.isStored(known))
     const isNew = ({vmid}: Guest): boolean =>
@@ -101,13 +103,16 @@ export class AllGuests {
     const {catalog} = this.autopilot
     const needsIdentity = ({name, vmid}: Guest): boolean => {
       if (name === undefined) return true
+
       const entries = before.filter((known) => known.vmid === vmid)
       const isUnchanged = (known: KnownGuest): boolean => known.name === name && !known.isGone
       if (entries.some((known) => isUnchanged(known) && known.identity !== undefined)) return false
       if (!isQuick || !entries.every(isUnchanged)) return true
+
       const services = [name, ...entries.map(({listedAs, service}) => listedAs ?? service)]
       return services.some((service) => catalog.hasReplicas(service))
     }
+
     const unread = guests.filter((guest) => !isNameUnknown(guest) && !guest.template && needsIdentity(guest))
     const configs = await fanOut(
       unread,

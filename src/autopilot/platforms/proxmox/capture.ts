@@ -56,9 +56,11 @@ export function reachableGuest(reads: ClusterReads, service: ServiceSettings): R
     const [type] = guestSelector(service)
     const found = await reads.guest(service)
     if (found.isOk() ? found.value.status !== 'unknown' : found.error.kind !== 'not-found') return found
+
     const [{guests, nodes}, {cluster}] = yield* ResultAsync.combine([reads.resources(), reads.status()] as const)
     // Without quorum, all other nodes appear to be offline.
     if (cluster?.quorate === false) return fail('no-quorum', 'the cluster has no quorum')
+
     // A few minutes after a node fails, the cluster no longer reports the names of its guests.
     const candidates = found.isOk()
       ? [found.value]
@@ -84,16 +86,20 @@ export function checkNotReplaced(
   return safeTry(async function* () {
     const found = await pve.service(BackupInventoryService).find(volume)
     if (found.isErr()) return found.error.kind === 'not-found' ? ok() : err(found.error)
+
     const notedName = /^(\S+) \(homelab /.exec(found.value.notes ?? '')?.[1]
     if (notedName === guest.name) return ok()
+
     const text = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
     const saved = parseSavedConfig(text).values
     const formerName = notedName ?? configuredName(saved)
     if (formerName === undefined || formerName === guest.name) return ok()
+
     const current = yield* pve.repository(GuestRepository).config(guest)
     // The guest's name differs from the name in its backup. Either it was renamed, or another guest has taken its VMID.
     // Compare the UUID or MAC addresses to find out.
     if (isSameGuest(guest.type, current, saved)) return ok()
+
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
       hint: prose`Correct the VMID in the config file. If it is the same guest under another name: ${homelab`autopilot backup run ${service.name} --force`}`,
@@ -114,6 +120,7 @@ async function checkNoNamesake(
       name !== service.name && name === guest.name && type === service.type && vmid === guest.vmid,
   )
   if (namesake === undefined) return ok()
+
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
   // A second service has this guest's name. If looking up that name fails, e.g. because it is ambiguous, the two
   // services do not conflict.
@@ -137,6 +144,7 @@ function lastVolumeOf(
   return safeTry(async function* () {
     const recorded = earlier.find(hasVmid)
     if (recorded !== undefined) return ok(recorded.id)
+
     const destination = yield* autopilot.drivers.destination(primaryTarget(autopilot.settings, service))
     const {replicas} = yield* destination.list({known: earlier, withOthers: 'never', isNamed: true})
     return ok(replicas.find(({isExternal, receipt}) => !isExternal && hasVmid(receipt))?.receipt.id)

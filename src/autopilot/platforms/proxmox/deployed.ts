@@ -42,6 +42,7 @@ export async function checkEnabled(
   action: string,
 ): Promise<Result<void, Failure>> {
   if (deployAllows(autopilot.settings, option, service) || !(await isDeployed(autopilot))) return ok()
+
   const message = `the deployed autopilot is not allowed to ${action} ${service.name}: deploy.${option} is off`
   return fail('permission', message, {
     hint: prose`To do it once with your own login, add --local. To allow it, set deploy.${option} to true in the config file, then run: ${homelab`autopilot deploy`}`,

@@ -129,6 +129,7 @@ export class AutopilotInventory extends Service {
       const result = found.find(({target}) => target === String(vmid))
       return result?.ok === true ? result.value : undefined
     }
+
     return {
       ...draft,
       services: draft.services.map((service) => ({...service, ...defined({packages: packagesOf(service.vmid)})})),
@@ -157,6 +158,7 @@ export class AutopilotInventory extends Service {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
         if (all === undefined) return true
+
         // The setting `guests: all` already covers every guest. Add an entry only if the guest cannot use the default
         // storage, so that a guest never moves away from its existing backups.
         const lacksDefault = !storages.some((found) => found.node === guest.node && found.storage === usual)
@@ -197,6 +199,7 @@ export function draftOf(
     if (type === 'pbs') return 2
     return shared ? 1 : 0
   }
+
   const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
   const ranked = storages
     .filter(({available, content}) => available && content.includes('backup'))

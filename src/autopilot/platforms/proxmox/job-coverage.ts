@@ -24,6 +24,7 @@ export function readJobCoverage(pve: Pve, guests: readonly Guest[]): ResultAsync
   const reads = ClusterReads.of(pve)
   return safeTry(async function* () {
     if ((yield* reads.scheduledJobs()).length === 0) return ok(undefined)
+
     const jobs = new Map<number, OwningJob[]>()
     for (const guest of guests) if (!guest.template) jobs.set(guest.vmid, yield* jobsOfGuest(reads, guest))
 

@@ -81,6 +81,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
           remedy: homelab`proxmox ${topic} reboot ${vmid}`,
         }
       }
+
       return {name, leftOut: REASONS[reason], remedy: homelab`proxmox ${topic} disk set ${vmid} ${name} --backup`}
     })
 }

@@ -12,6 +12,7 @@ export function jobsOfGuest(reads: ClusterReads, guest: Guest): ResultAsync<Owni
     const found: OwningJob[] = []
     for (const job of yield* reads.scheduledJobs()) {
       if (guestsOfJob(job, [guest]).length === 0) continue
+
       const storage = job.storage ?? (yield* reads.defaultStorage(guest.node))
       found.push({id: job.id, storage, schedule: job.schedule ?? ''})
     }
@@ -29,6 +30,7 @@ export function owningJob(
   return jobsOfGuest(reads, guest).map(async (jobs) => {
     const job = jobs.find((candidate) => candidate.storage === storage)
     if (job === undefined) return undefined
+
     const [timeZone, tasks] = await Promise.all([
       reads.timeZone(guest.node).unwrapOr(undefined),
       reads.recentTasks().unwrapOr([]),

@@ -47,6 +47,7 @@ export class ClusterReads {
    */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
+
     const batches = pve.service(Batches).reads
     const reads = batches.get(batch) ?? new ClusterReads(pve)
     batches.set(batch, reads)
@@ -62,6 +63,7 @@ export class ClusterReads {
     const [type, selector] = guestSelector(service)
     const key = `guest ${type} ${selector}`
     if (this.#isFirst('guest', key)) return this.#once(key, () => pve.service(GuestService).find(type, selector))
+
     const resources = this.#once('guests', () => pve.repository(Inventory).current({}))
     return resources.andThen(({guests}) => {
       const found = resolveGuest(guests, type, selector)
@@ -93,6 +95,7 @@ export class ClusterReads {
   async isRemoved(name: string): Promise<boolean> {
     const definitions = await this.definitions()
     if (definitions.isErr() || definitions.value.some(({storage}) => storage === name)) return false
+
     const privileges = await this.privileges(`/storage/${name}`).unwrapOr<string[]>([])
     return privileges.includes('Datastore.Audit')
   }

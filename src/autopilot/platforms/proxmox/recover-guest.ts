@@ -51,6 +51,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
     if (ended?.isErr() === true) {
       // Without an exit status, the task has not failed: it is still running, or it has filled the pool.
       if (!hasTaskEnded(ended.error)) return err(ended.error)
+
       yield* deleteRemains(attempt, guest)
     }
 
@@ -83,11 +84,14 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
       ...(isRestored && {done: {task, guest}}),
     })
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
+
     hasBegun = true
     const restored = await plan.apply(options)
     if (restored.isOk() || !hasTaskEnded(restored.error) || !isDamageInLog(restored.error)) return restored
+
     const cleaned = await deleteRemains(attempt, guest)
     if (cleaned.isErr()) return restored
+
     hasBegun = false
     // The hint would name the guest that was just deleted.
     const {hint: _hint, ...failed} = restored.error
@@ -106,6 +110,7 @@ function deleteRemains({options, pve}: Attempt, guest: Guest): ResultAsync<unkno
     const config = await pve.repository(GuestRepository).config(guest)
     if (config.isErr()) return config.error.kind === 'not-found' ? ok() : err(config.error)
     if (Object.keys(config.value).some((key) => isDiskKey(guest.type, key))) return ok()
+
     const plan = yield* pve
       .service(DeleteService)
       .plan(

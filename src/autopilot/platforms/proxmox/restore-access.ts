@@ -35,8 +35,10 @@ export async function unrestorableGuests(
       const node = online.find((name) => name === guest?.node) ?? online[0]
       if (needs.length === 0 || node === undefined) continue
       if (!obstacles.has(node)) obstacles.set(node, (await rootObstacle(pve, node, nodeShell(autopilot)))?.reason)
+
       const reason = obstacles.get(node)
       if (reason === undefined) continue
+
       // Raw LXC options are a minor problem: an API token can still restore the container, only without those options.
       const isUnconfirmed = reason === SSH_UNCONFIRMED && needs.every((line) => line.startsWith('lxc.'))
       const isMinor = isUnconfirmed || withoutHarmlessLines(needs).length === 0

@@ -156,6 +156,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
   const recorded = context.progress.before
   return safeTry(async function* () {
     if (recorded !== undefined) yield* waitForTasks(attempt, guest, recorded)
+
     const tasks = yield* restoreTasks(pve, guest)
     const before = recorded ?? {wasRunning: guest.status === 'running', tasks: tasks.map(({upid}) => upid)}
     const isNew = ({upid}: TaskSummary): boolean => !before.tasks.includes(upid)
@@ -182,9 +183,11 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     const planned = await planGuestRestore(pve, service, volume, choice)
     // The interrupted attempt may have stopped the guest, and its safety copy may have taken the space for another.
     if (planned.isErr() && !hasBegun && recorded !== undefined) yield* startAgain(attempt, guest, before)
+
     const restored = await planned.asyncAndThen((plan) => plan.apply(options))
     if (restored.isOk()) return restored
     if (restored.error.kind === 'rolled-back') return err<never, RestoreFailure>({...restored.error, isPartial: false})
+
     const isPartial = hasBegun || (await restoreTasks(pve, guest).unwrapOr([])).some((task) => isNew(task))
     const failed: RestoreFailure = {...restored.error, isPartial}
     return err(failed)

@@ -66,6 +66,7 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
 
     const enabled = failed.details?.reason === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
+
     const settings = settingNames((failed.details?.settings ?? []) as string[])
     const whyRootIsDenied = enabled.error.message
     const message = `only root can restore ${settings}, and ${whyRootIsDenied}`
@@ -137,6 +138,7 @@ function plan(
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
     const isRunning = overwritten !== undefined && overwritten.status !== 'stopped'
     if (isRunning) yield* await checkNotOwnConnection(pve, overwritten)
+
     const recorded = withoutHarmlessLines(backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? [])
     const needs = yield* settingsNeedingRoot(pve, recorded)
     const text = [
@@ -156,6 +158,7 @@ function plan(
 async function identityWarnings(pve: Pve, guest: Guest, {components}: RestoreRequest['backup']): Promise<string[]> {
   const saved = components?.find(({uid}) => uid !== undefined)?.uid
   if (saved === undefined) return []
+
   const current = uidOf(await pve.repository(GuestRepository).config(guest).unwrapOr({}))
   return current === undefined || current === saved ? [] : [otherGuestWarning(guest, true)]
 }
@@ -224,6 +227,7 @@ function restore(
     }
 
     if (recovery !== undefined && progress.before === undefined) yield* checkVmidFree(pve, recovery.vmid)
+
     const pool = yield* poolFor(autopilot, service, request)
     const {isStaged, volume} = yield* volumeFor(autopilot, service, request, context)
     const options = taskOptions(autopilot, (task) => {
@@ -235,6 +239,7 @@ function restore(
       before = recorded.before ?? before
       context.onProgress(recorded)
     }
+
     const attempt = {
       pve,
       service,
@@ -253,6 +258,7 @@ function restore(
     if (restored.isErr() && hasFilledPool(restored.error) && before !== undefined) {
       onProgress({before: {...before, tasks: before.tasks.concat(restored.error.upid ?? []), isPartial: true}})
     }
+
     if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})
     // Keep the uploaded archive if the restore can still be resumed.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
@@ -309,6 +315,7 @@ function volumeFor(
     }
 
     if (ref !== undefined) return ok({volume: ref, isStaged: false})
+
     options.onStep?.({text: `transfer ${shortBackupId(backup.id)} to the cluster`})
     const staged = yield* stage(autopilot, service, backup, payload, {
       node: recovery?.node,

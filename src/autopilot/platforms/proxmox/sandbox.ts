@@ -88,6 +88,7 @@ function testVolume(autopilot: Autopilot, volume: string, request: GuestTestRequ
     })
     const plan = await engine.plan({names: [volume], selectors: [], all: false})
     if (plan.isErr()) return err(notTestable(plan.error))
+
     const {tests} = yield* plan.value.apply(waitOptions())
     return ok(tests[0]!)
   })

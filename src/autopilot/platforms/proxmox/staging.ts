@@ -46,6 +46,7 @@ export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Recei
       `cannot restore ${id}: the file name does not match the Proxmox VE archive names for this guest type`,
     )
   }
+
   const candidates = Array.from({length: 59}, (_, index) => {
     const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
     return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
@@ -87,6 +88,7 @@ export function stage(
     if (stream === undefined) {
       return fail('not-supported', `cannot send ${copy.id} to the cluster: the backup cannot be read as an archive`)
     }
+
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
     const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
@@ -154,12 +156,14 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue
+
       for (const node of online.filter((name) => allowed?.includes(name) ?? true)) {
         const listed = await pve
           .service(StorageCheck)
           .require({node, storage, bytes, content: 'backup'})
           .andThen(() => pve.repository(NodeStorageRepository).volumes(node, storage, {content: 'backup'}))
         if (listed.isOk()) return ok({storage, node, volumes: listed.value.map(({volume}) => volume)})
+
         problems.add(listed.error.message)
       }
     }

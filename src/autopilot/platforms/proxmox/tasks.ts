@@ -20,12 +20,14 @@ export function taskOptions({installation}: Autopilot, onTask?: (upid: string) =
     onTask(upid) {
       options.onTask?.(upid)
       if (upid !== undefined) onTask?.(upid)
+
       meter?.end()
       meter = undefined
     },
     onLog(lines) {
       const sizes = lines.map((line) => sizesInLog(line)).findLast((found) => found !== undefined)
       if (sizes === undefined) return
+
       meter ??= startMeter()
       meter.set(...sizes)
     },
@@ -36,6 +38,7 @@ export function taskOptions({installation}: Autopilot, onTask?: (upid: string) =
 export function sizesInLog(line: string): [bytes: number, totalBytes: number | undefined] | undefined {
   const [, percent, restored] = RESTORED.exec(line) ?? []
   if (restored !== undefined) return [Number(restored), Math.round((Number(restored) * 100) / Number(percent))]
+
   const [, saved, total = ''] = BACKED_UP.exec(line) ?? []
   return saved === undefined ? undefined : [parseSize(saved).unwrapOr(0), parseSize(total).unwrapOr(undefined)]
 }

@@ -35,13 +35,16 @@ export async function withoutTestGuests(
     const known = backedUp.filter((entry) => entry.vmid === vmid && entry.type === type)
     const read = await pve.repository(GuestRepository).config(guest)
     if (read.isErr()) return isReserved && known.length === 0 && (isTagged || guest.status === 'unknown')
+
     const config = read.value
     if (known.some(({identity}) => !identity || identity === identityOf(type, config))) return false
+
     // A guest without disks may be one that a restore test is still creating and has not tagged yet. A wrong guess is
     // harmless, because such a guest has nothing to back up.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     if (isOnline(config)) return false
+
     const isCopy = isNew(guest) && config['net0'] !== undefined && Number(config['onboot']) !== 1
     return (isTagged && isReserved) || ((isTagged || isCopy) && (await wasRestored(pve, guest)))
   }

@@ -88,6 +88,7 @@ export class GuestUpdates extends Service implements Updater {
     if (!this.settings.update.restart) {
       return ok({...applied.value, warnings: ['a reboot is required to complete the updates']})
     }
+
     return this.withGuest((guest) => this.pve.service(PowerService).power('reboot', guest, {}, this.options)).then(
       (restarted) => restarted.map(() => applied.value),
     )
@@ -99,15 +100,18 @@ export class GuestUpdates extends Service implements Updater {
 
   async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     if (!this.settings.update.snapshot) return ok(undefined)
+
     const name = MARK + run
     const {service} = this.settings
     return this.withGuest(async (guest) => {
       const known = await this.pve.service(SnapshotService).of(guest)
       if (known.isErr()) return err(known.error)
+
       const existing = known.value.set.snapshots.find((snapshot) => snapshot.name === name)
       if (existing !== undefined && existing.snapState === undefined) {
         return ok(rollbackPointOf(run, existing.createdAt))
       }
+
       if (existing !== undefined) {
         const deleted = await this.delete(guest, name, true)
         if (deleted.isErr()) return err(deleted.error)

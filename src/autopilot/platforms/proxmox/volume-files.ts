@@ -86,6 +86,7 @@ export function streamVolume(
     const ended = await reader.ended
     const failed = failureOfProgram(program, {...ended, stderr: ended.stderr.replace(CHECKSUM_LINE, '')})
     if (failed !== undefined) return err(unreadable(failed))
+
     yield* consumed
     return withChecksum ? parseChecksum(ended.stderr).mapErr(unreadable) : ok(undefined)
   })

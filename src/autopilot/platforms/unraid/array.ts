@@ -133,6 +133,7 @@ export function withArrayChecks(
     work: (source: Source) => ResultAsync<T, Failure>,
   ): ResultAsync<T, Failure> {
     if (request.target !== undefined) return work(plain)
+
     const roots = files === undefined ? [] : rootsOf(request.backup.components ?? [])
     const written = pathsWithin(roots, request.part?.path ?? '/')
     const [[inner, outer] = []] = duplicatePaths(written)
@@ -164,6 +165,7 @@ export function withArrayChecks(
           // Check again after the backup that the Unraid array is running. If it was stopped during the backup, the
           // shares were empty and files are missing.
           if (!autopilot.signal.aborted) yield* requireArray(service, programs)
+
           const captured = yield* result
           const more = yield* leftOut(captured.components, state)
           return ok({...captured, components: [...captured.components, ...more]})

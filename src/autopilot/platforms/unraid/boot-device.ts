@@ -59,6 +59,7 @@ export function checkAssignments(
     (file) => overlaps(file, part?.path ?? '/') && roots.some((path) => overlaps(file, path)),
   )
   if (target !== undefined || assignment === undefined) return okAsync()
+
   const requestedFiles = part?.path ?? `all of ${name}`
   const reason = `older disk assignments in ${assignment} could make Unraid overwrite a data disk`
   return failAsync('refused', `cannot restore ${requestedFiles} in place: ${reason}`, {

@@ -35,6 +35,7 @@ export const unraid: CheckKind = {
 /** Returns the problem if the Unraid array is not started. The text includes failed disks, which may be the reason. */
 export function arrayProblem({array, disks}: ServerState): CheckProblem {
   if (array === 'started') return undefined
+
   const faults = disks.filter(({status}) => FAULTS.has(status)).map((disk) => diskProblem(disk))
   return [`the array is ${array}`, ...faults].join('; ')
 }
@@ -45,6 +46,7 @@ export function arrayProblem({array, disks}: ServerState): CheckProblem {
  */
 export function componentsOf({array, disks, parityCheck}: ServerState): ComponentResult[] | undefined {
   if (array !== 'started') return undefined
+
   const results = disks.map((disk) => ({name: disk.slot, problem: diskProblem(disk)}))
   return [...results, parityResult(parityCheck)]
 }

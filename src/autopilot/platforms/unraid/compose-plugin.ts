@@ -68,6 +68,7 @@ export function readComposePlugin(
       const envFiles = envFile.startsWith('/') ? [posix.resolve(envFile)] : []
       // Skip projects with names that Compose rejects, because they can never have run.
       if (!/^[a-z\d]\w*$/.test(name) || files.length === 0) continue
+
       projects.push({folder, invocation: {name, folder: posix.dirname(files[0]!), files, envFiles, profiles: []}})
     }
 

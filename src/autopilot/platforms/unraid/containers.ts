@@ -80,6 +80,7 @@ export function checkRecreatable(server: Server, name: string): ResultAsync<void
   return safeTry(async function* () {
     const container = yield* findContainer(server, name)
     if (container === undefined) return ok()
+
     yield* matchingTemplate(server, container)
     for (const user of yield* networkUsers(server, container)) yield* checkRecreatable(server, user.container.name)
     return ok()
@@ -115,6 +116,7 @@ export function recreateContainer(
         server.programs,
       )
     }
+
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
     })
@@ -137,6 +139,7 @@ export function reconnectNetworkUsers(server: Server, name: string): ResultAsync
   return safeTry(async function* () {
     const owner = yield* findContainer(server, name)
     if (owner?.status !== 'running') return ok()
+
     for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
       // A container that has lost its network gets stuck in `restarting`. It is meant to be running, so count it as
       // running.
@@ -176,11 +179,13 @@ function matchingTemplate(
     const template = yield* found
     const drift = templateDrift(template, imageName, mounts)
     if (drift !== undefined) return err(cannotRecreate(name, drift))
+
     const volumes = mounts.filter((mount) => isAnonymousVolume(mount))
     const filled =
       volumes.length === 0 ? [] : yield* query(WITH_FILES, ['sh', ...volumes.map(({source}) => source)], host, programs)
     const lost = volumes.find(({source}) => filled.includes(source))
     if (lost === undefined) return ok(template)
+
     const hint = `Copy the files from ${lost.source} to the appdata folder of ${name}, and add a path for ${lost.destination} to its template`
     const reason = `the container would lose its files in ${lost.destination}, which its template does not mount`
     return err({...cannotRecreate(name, reason), hint})
@@ -204,13 +209,16 @@ function networkUsers(
       }),
     )
     if (joined.size === 0) return ok([])
+
     const containers = yield* containersOn(server)
     const templates = yield* readTemplates(server.host, server.programs)
     const users = containers.flatMap((container) => {
       const target = joined.get(container.name)
       if (target === undefined || container.id === owner.id) return []
+
       const present = containers.find(({id, name}) => id.startsWith(target) || name === target)
       if (present !== undefined) return present.id === owner.id ? [{container, isOrphan: false}] : []
+
       const isNamed = templates.some(({name, networkOwner}) => name === container.name && networkOwner === owner.name)
       return isNamed ? [{container, isOrphan: true}] : []
     })

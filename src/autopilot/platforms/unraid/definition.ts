@@ -88,6 +88,7 @@ export function describeDefinition(server: Server, name: string): ResultAsync<st
   return safeTry(async function* () {
     const template = yield* currentTemplate(server, name)
     if (typeof template !== 'object') return ok(undefined)
+
     const [list = ''] = yield* query(READ_AUTOSTART, [], server.host, server.programs)
     const entries = trimmedLines(list).map((line) => line.split(/\s+/))
     const position = entries.findIndex(([entry]) => entry === name)
@@ -115,6 +116,7 @@ export function readDefinition(
   return safeTry(async function* () {
     const text = yield* readMetadataFile(metadata, DEFINITION_FILE, programs)
     if (text === '') return ok(undefined)
+
     const stored = parseDockerJson(text, definitionSchema).unwrapOr(undefined)
     const template = stored && (await parseTemplate(stored.template.file, stored.template.text))
     if (template?.name === name) return ok({template, autostart: stored?.autostart})

@@ -39,6 +39,7 @@ type HostPath = readonly [server: string | undefined, path: string]
 
 function mountedFrom(folder: string, share: string | undefined): HostPath {
   if (share === undefined) return ['localhost', folder]
+
   const [, smbPath] = /^\/\/[^/]+(\/.*)$/.exec(share) ?? []
   return [shareServer(share), smbPath === undefined ? share.slice(share.indexOf(':/') + 1) : `/mnt/user${smbPath}`]
 }

@@ -55,6 +55,7 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
     async restorable(service, programs) {
       const current = paths(service, programs)
       if (service.compose === undefined) return current
+
       const known = await current.unwrapOr([])
       return readComposePlugin(service.host, programs).map(({projectsFolder}) => [...known, projectsFolder])
     },
@@ -122,6 +123,7 @@ export function pluginProject(
     if (project !== undefined && loadProjectMemory(location, programs).invocation === undefined) {
       saveProjectMemory(location, {invocation: project.invocation}, programs)
     }
+
     return project
   })
 }
@@ -153,18 +155,22 @@ function fromTemplate(definition: Definition): Recreate {
       if (present !== undefined && !isManaged(present.labels)) {
         return withoutUnraid('applying the template would delete the current container, which Unraid does not manage')
       }
+
       if (mounts.some((mount) => isAnonymousVolume(mount))) {
         return withoutUnraid('the container has an anonymous volume, which Unraid would not reattach')
       }
+
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)
 
       const created = await recreateContainer(server, template, images.get(image.id)!, 'rebuild_container')
       if (created.isErr()) return withoutUnraid(created.error.message)
+
       const lost = mounts.find(
         ({destination}) => !created.value.mounts.some((mount) => mount.destination === destination),
       )
       if (lost === undefined) return ok(warnings)
+
       yield* docker(['rm', '--force', created.value.id], server)
       return withoutUnraid(`the Unraid template does not mount ${lost.source}`)
     })

@@ -13,6 +13,7 @@ export function parseIni(text: string): ReadonlyMap<string, IniSection> {
     const [, key, value = ''] = /^(\w+)="?(.*?)"?$/.exec(line) ?? []
     if (key !== undefined) section.set(key, value.replaceAll(/\p{C}/gu, '?'))
     if (!line.startsWith('[')) continue
+
     section = new Map()
     if (name !== undefined) sections.set(name, section)
   }

@@ -99,6 +99,7 @@ function needingArray(kind: ServiceKind): ServiceKind {
         remedy: `Remove ${inner} from backup_paths`,
       }))
       if (kind.limitations === undefined) return okAsync(twice)
+
       const own = requireArray(service, autopilot.programs).andThen(() => kind.limitations!(service, autopilot))
       return own.map((limitations) => [...limitations, ...twice])
     },

@@ -49,6 +49,7 @@ export function missingMount(
 ): string | undefined {
   const mount = split(path)?.mount
   if (mount === undefined || MERGED.includes(mount)) return undefined
+
   const point = `/mnt/${mount}`
   const isManaged = disks.some(({fsStatus, slot}) => slot === mount && fsStatus === 'Mounted')
   const isOther = mounted.some((other) => isWithin(other, point) && isWithin(path, other))
@@ -67,6 +68,7 @@ export function unreadableMounts(paths: readonly string[], {disks}: Pick<ServerS
 export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): string[] {
   const parts = split(path)
   if (parts === undefined) return [path]
+
   const slots = disks.filter(({fsStatus, type}) => type !== 'Flash' && fsStatus !== undefined).map(({slot}) => slot)
   return [...new Set([parts.mount, ...MERGED, ...slots])].map((mount) => `/mnt/${mount}${parts.rest}`)
 }

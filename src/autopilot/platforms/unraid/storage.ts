@@ -27,6 +27,7 @@ function isOverview(path: string): boolean {
 function isOwnData(application: string, {destination, source}: MountedPath): boolean {
   // On Unraid, everything outside /mnt and /boot is in RAM and is rebuilt at each boot.
   if (!/^\/(?:mnt|boot)\//.test(source) || isOverview(source)) return false
+
   const folders = source.toLowerCase().split('/').slice(2)
   const isNamed = folders.some((folder) => folder.includes('appdata') || folder === application.toLowerCase())
   return isNamed || STATE_FOLDER.test(destination)

@@ -93,9 +93,11 @@ export function templateDrift(
   if (untagged(image) !== untagged(imageName)) {
     return `the Unraid template of ${name} names the image ${image}, not ${imageName}`
   }
+
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the Unraid template of ${name} mounts ${planned} instead of ${source}`
+
     // An Unraid template can also define mounts in `ExtraParams`, so search its whole text. Ignore mounts outside /mnt,
     // because Unraid adds some of those automatically.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)

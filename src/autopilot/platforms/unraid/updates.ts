@@ -46,6 +46,7 @@ function templateStack(name: string, server: Server): Stack {
         if (imageId !== undefined && imageId !== container?.image) {
           yield* recreateContainer(server, template, imageId, areNewest ? 'update_container' : 'rebuild_container')
         }
+
         yield* startContainer(server, name)
         return reconnectNetworkUsers(server, name)
       }),

@@ -81,6 +81,7 @@ function moveOut(temporary: string, chosen: string, target: string): void {
       `the path ${path.dirname(chosen)} in the backup contains a symbolic link, which is unsafe to follow`,
     )
   }
+
   if (exists(target)) throw new Error('another program created the target path during the restore')
 
   // Make the restored directory and its parent writable before the move. Without root, moving fails if either is
@@ -89,6 +90,7 @@ function moveOut(temporary: string, chosen: string, target: string): void {
   const isReadOnly = stats.isDirectory() && (stats.mode & fs.constants.S_IWUSR) === 0
   if (chosen !== '/') fs.chmodSync(parent, 0o700)
   if (isReadOnly) fs.chmodSync(restored, stats.mode | fs.constants.S_IWUSR)
+
   fs.renameSync(restored, target)
   if (isReadOnly) fs.chmodSync(target, stats.mode)
 }

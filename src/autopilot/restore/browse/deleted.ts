@@ -85,6 +85,7 @@ function entriesOf(folder: string, missing: readonly FileEntry[], seen: Readonly
   const {add, sorted} = entriesIn(folder)
   for (const file of missing) {
     if (seen.has(file.path)) continue
+
     add(file)
     const [name = ''] = file.path.slice(start.length).split('/', 1)
     if (file.type !== 'directory') counts.set(name, (counts.get(name) ?? 0) + 1)

@@ -101,5 +101,6 @@ export async function* archiveOf(file: string, programs: Programs): AsyncGenerat
 
   const failed = failureOfProgram(program, await tar.ended)
   if (failed !== undefined) throw new Error(failed.message)
+
   yield withheld
 }

@@ -37,6 +37,7 @@ export function chooseExport(
 
     const all: Backup[] = []
     for (const target of targetsOf(settings, service)) all.push(...(await listBackups(autopilot, target).unwrapOr([])))
+
     for (const time of all.map((backup) => backup.time).sort((a, b) => a - b)) {
       const oldest = selectBackup(all, {before: time}, timing.now())
       if (oldest !== undefined) return ok(oldest)
@@ -75,6 +76,7 @@ export function readTexts(
       bytes += chunk.length
       isTooLarge = bytes > MAX_BYTES
       if (isTooLarge) throw new Error('the export of the cluster configuration is too large')
+
       yield chunk
     }
   }

@@ -56,10 +56,12 @@ export class FolderBrowser {
     const descend = (folder: Folder): ResultAsync<Folder, Failure> => {
       const [first] = folder.entries
       if (folder.entries.length > 1 || first?.isFolder !== true) return okAsync(folder)
+
       const below = path.join(folder.path, first.name)
       // Descend only if the path gets longer, so that a forged name such as `..` cannot cause an endless loop.
       return below.length > folder.path.length ? list(below).andThen(descend) : okAsync(folder)
     }
+
     // Start browsing at the common parent of the backed-up paths. Starting at `/` would cost an extra request for each
     // folder level.
     return list(commonFolder(backup))
@@ -113,6 +115,7 @@ export function entriesIn(folder: string): {
   return {
     add({path: file, sizeBytes, type}) {
       if (!file.startsWith(start) || file === start) return
+
       const [name = '', below] = file.slice(start.length).split('/', 2)
       const known = entries.get(name)
       const isFolder = below !== undefined || type === 'directory' || known?.isFolder === true

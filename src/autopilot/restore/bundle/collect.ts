@@ -34,6 +34,7 @@ class RecentReads {
     const now = this.autopilot.timing.now()
     const known = this.#reads.get(key)
     if (known !== undefined && Math.abs(now - known.at) < MAX_AGE_MS) return known.value as T
+
     const value = read()
     this.#reads.set(key, {at: now, value})
     return value

@@ -44,6 +44,7 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
       }
 
       if (known === undefined) return undefined
+
       const newest = newestIntact(autopilot, primaryTarget(settings, service))?.id
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)

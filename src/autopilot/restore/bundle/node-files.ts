@@ -26,6 +26,7 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   const pve = (await autopilot.cluster()).unwrapOr(undefined)
   // The simulator's nodes have no system files to read.
   if (pve === undefined || pve.simulatesHosts) return {files: [], gaps: []}
+
   const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = await pve.repository(Inventory).resources('node').unwrapOr({nodes: []})
   const words = nodeCommand((await isDeployed(autopilot)) ? 'readSystemFiles' : 'readSystemFilesAndKey')
@@ -34,9 +35,11 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
       .target(node)
       .andThen((target) => new ResultAsync(autopilot.programs.run(asRoot(target, words))))
     if (printed.isOk()) return {files: parseNodeFiles(node, printed.value), gaps: []}
+
     const remedy = 'Set up SSH access to the node, or remove backup.system_files'
     return {files: [], gaps: [{name: `system files of ${node}`, leftOut: printed.error.message, remedy}]}
   }
+
   const all = await Promise.all(
     nodes
       .map(({node}) => node)

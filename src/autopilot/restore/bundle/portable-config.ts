@@ -59,6 +59,7 @@ export async function portableConfig(
     const name = source === main ? AUTOPILOT_FILE : path.relative(path.dirname(main), source)
     if (name.startsWith('plugins.d')) addPlugin(config, source, name, withSecrets)
     if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
+
     const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
     // When secrets must be left out, also strip YAML comments and anchors, because they can contain secrets too.
     const documents: Document[] = parsed.map((document) =>
@@ -68,6 +69,7 @@ export async function portableConfig(
     )
     for (const [index, document] of documents.entries()) {
       if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
+
       const prefix = source === main ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
       for (const field of fieldsOf(document, prefix)) {
         if (withSecrets) await storeSecret(config, field, reading)
@@ -132,6 +134,7 @@ function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
       const parent = ancestors.at(-1)
       if (!isMap(parent) || isMap(pair.value)) return
       if (isSeq(pair.value) && !pair.value.items.every((item) => isScalar(item))) return
+
       const keys = keyPath([...ancestors, pair])
       const key = keyOf(pair)
       const channel = keys.includes('notifications')
@@ -148,6 +151,7 @@ function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
         isInlineSecret: !isFreeForm && (key.endsWith('password') || (setting !== undefined && isSecret(setting))),
         replace(name, value) {
           if (isScalar(pair.key)) pair.key.value = name
+
           pair.value = document.createNode(value)
         },
         remove: () => void parent.delete(pair.key),
@@ -177,6 +181,7 @@ async function storeSecret({files, lacks}: PortableConfig, field: Field, reading
   const {isFreeForm, key, repository, title, value} = field
   const base = SOURCE.exec(key)?.[1]
   if (base === undefined || isFreeForm) return
+
   const file = fileFor(title)
   const read =
     key === 'environment_file'
@@ -185,6 +190,7 @@ async function storeSecret({files, lacks}: PortableConfig, field: Field, reading
         )
       : await secretOf({[key]: value}, base, reading)?.().map((secret) => [{path: file, text: `${secret.reveal()}\n`}])
   if (read?.isOk() !== true) return void lacks.push(`the secret for the setting ${title}, which could not be read`)
+
   files.push(...read.value)
   field.replace(`${base}_file`, file)
 }

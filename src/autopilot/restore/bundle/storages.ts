@@ -66,6 +66,7 @@ export async function withStorageSecrets(
       if (text === undefined) missing.push(`the ${passwordOrKey} of ${storage.storage}: copy ${file} from a node`)
       return text?.trim() || undefined
     }
+
     const password = storage.type === 'pbs' ? await read('pw', 'password') : undefined
     const encryptionKey = storage.keyFingerprint === undefined ? undefined : await read('enc', 'encryption key')
     completed.push({...storage, ...defined({password, encryptionKey})})
@@ -103,6 +104,7 @@ async function readOnNode(autopilot: Autopilot, pve: Pve, command: NodeCommand):
   for (const {node, status} of nodes) {
     const target = status === 'online' ? await ssh.target(node) : undefined
     if (target?.isOk() !== true) continue
+
     const printed = await autopilot.programs.run(asRoot(target.value, command))
     if (printed.isOk()) return printed.value
   }

@@ -41,6 +41,7 @@ export function accessTo(autopilot: Autopilot, destination: DestinationSettings)
     const address = isRepository && repository !== '' ? {repository} : {folder: root}
     const isRemote = isRepository && repository !== '' && !path.isAbsolute(repository)
     if (!isRepository || (!isRemote && backup.repositoryPassword === undefined)) return ok(address)
+
     const {RESTIC_PASSWORD: password, RESTIC_REPOSITORY: _, ...login} = yield* repositoryLogin(autopilot, destination)
     const file = repository.startsWith('rclone:') ? (await rcloneConfig(login, autopilot.programs)).file : undefined
     const variables = {...(file && {RCLONE_CONFIG: file}), ...login}
@@ -56,6 +57,7 @@ export function portableVariables(repository: string, login: Login): Variables {
   const portable = withFiles(login)
   const config = portable.files?.['RCLONE_CONFIG']
   if (config === undefined) return portable
+
   const remotes = new RcloneRemotes(repository, login, config)
   return remotes.areKnown ? {...portable, files: {...portable.files, RCLONE_CONFIG: remotes.ownConfig()}} : portable
 }
@@ -105,6 +107,7 @@ function quoted(value: string): string {
 /** Reads a certificate, key or other small file. Returns undefined for large files, such as the system's CA bundle. */
 export function smallText(file: string | undefined): string | undefined {
   if (file === undefined || !path.isAbsolute(file)) return undefined
+
   try {
     const stats = fs.statSync(file)
     return stats.isFile() && stats.size <= MAX_BYTES ? utf8Text(fs.readFileSync(file)) : undefined

@@ -84,6 +84,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   if (error !== undefined) {
     return invalid(`check the spaces and quotes in line ${lineCounter.linePos(error.pos[0]).line}`)
   }
+
   const parsed = kitSchema.safeParse(Result.fromThrowable((): unknown => document.toJS())().unwrapOr(undefined))
   if (parsed.success) {
     const {config, folder, repository} = parsed.data
@@ -102,6 +103,7 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   if (field === 'signing_key') {
     return invalid('signing_key must have 43 characters (letters, digits, dashes or underscores)')
   }
+
   return invalid(
     field === '' ? 'each line must have the form "key: value"' : `the key ${field} is missing or has an invalid value`,
   )

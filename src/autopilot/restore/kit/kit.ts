@@ -148,6 +148,7 @@ function kitDestination(
     ]
     return merits.reduce((sum, merit) => 2 * sum + Number(merit), 0)
   }
+
   return ok(candidates.toSorted((a, b) => score(b) - score(a))[0])
 }
 
@@ -222,6 +223,7 @@ async function storageDraft(
   const guests = autopilot.settings.services.filter((service) => service.backup && isInCluster(service))
   const empty = {content: {}, sections: {storages: []}, keys: {}, missing: []}
   if (guests.length === 0) return empty
+
   const listed = await backupStorages(autopilot)
   if (listed.isErr()) {
     return {
@@ -230,6 +232,7 @@ async function storageDraft(
       missing: [`the list of the cluster's storages, which could not be read: ${listed.error.message}`],
     }
   }
+
   const {missing, storages} = withNodeSecrets
     ? await withStorageSecrets(autopilot, listed.value)
     : {storages: listed.value, missing: []}
@@ -242,6 +245,7 @@ async function storageDraft(
   const hasGuests =
     !isPrimary && backup?.storage === undefined && guests.every(({name}) => services?.includes(name) ?? true)
   if (backup !== undefined && hasGuests && isEncrypted(backup)) return {...empty, keys, missing}
+
   // The fingerprint is worth typing only in place of its key: it tells the recovery that a key is missing.
   const printed = storages.map(({keyFingerprint, ...storage}) =>
     storage.encryptionKey === undefined ? {...storage, ...defined({keyFingerprint})} : storage,
@@ -267,6 +271,7 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
       outdated.push(kit.isChosen && kit.destination !== undefined ? ['--destination', kit.destination] : [])
     }
   }
+
   if (outdated.length > 0) {
     return outdated.map(
       (flag) =>
@@ -297,6 +302,7 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
   const {destination: name, digests, isChosen} = printed
   const destination = kitDestination(autopilot, isChosen ? name : undefined).unwrapOr(undefined)
   if (destination?.name !== name) return true
+
   const draft = await draftKit(autopilot, environment, destination, 'storageSecrets' in digests)
   const sections = draft.isOk() ? Object.entries(draft.value.sections) : []
   return sections.some(([key, value]) => sectionDigest(value) !== digests[key])

@@ -67,6 +67,7 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
   for (const {destination: name, digests} of encrypted.length === 0 ? [] : (printedKits(autopilot) ?? [])) {
     const opened = encrypted.filter((destination) => name === undefined || destination.name === name)
     if (opened.length === 0) continue
+
     const access = Result.combine(
       await Promise.all(opened.map(async (destination) => accessTo(autopilot, destination))),
     )

@@ -34,6 +34,7 @@ export async function sshInKit(
 ): Promise<{readonly ssh: SshAccess; readonly missing: readonly string[]} | undefined> {
   const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
   if (login === undefined) return undefined
+
   const port = isUrl ? typed : undefined
   const words = [...(port === undefined ? [] : ['-p', port]), login]
   const known: Record<string, string> = {
@@ -51,6 +52,7 @@ export async function sshInKit(
   const keyFiles = valuesOf('identityfile').filter((file) => !GENERAL_KEY.test(file) && !general.includes(file))
   const [key] = compact(keyFiles.map((file) => smallText(atHome(file))))
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
+
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
   const lack = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`

@@ -55,10 +55,12 @@ export function findBackups(
     const isDiscovered = guest?.discovery !== undefined && stored !== undefined
     for (const target of isDiscovered ? [] : targetsOf(settings, service)) {
       if (skipsPrimary && target.destination.isPrimary) continue
+
       const listed = await listBackups(autopilot, target, NAMED)
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))
       else failures.push(`${target.destination.name}: ${listed.error.message}`)
       if (!hasKey || isProxmoxStorage(target)) continue
+
       for (const backup of listed.unwrapOr([])) if (backup.isUnauthenticated) unsigned.add(backup)
     }
 
@@ -83,10 +85,12 @@ export function findBackups(
     const choose = async (): Promise<Choice | Question | undefined> => {
       const newest = selectBackup(found, {}, timing.now())
       if (newest === undefined) return undefined
+
       const verdict = await chooseAmong(found, newest, evidenceFor(autopilot, service, history, newest))
       for (const {backup} of optionsOf(verdict)) {
         const isUnsignedOffer = unsigned.has(backup) && !unsigned.has(newest)
         if (!isUnsignedOffer && (guest === undefined || !(await isUnfit(autopilot, backup, guest)))) continue
+
         found = found.filter((other) => other !== backup)
         return choose()
       }
@@ -96,6 +100,7 @@ export function findBackups(
 
     const choice = await choose()
     if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
+
     const chosen = optionsOf(choice).at(-1)!.backup
     if (unsigned.has(chosen)) {
       const hint = prose`To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
@@ -104,6 +109,7 @@ export function findBackups(
 
     return ok(choice)
   }
+
   return new ResultAsync(find())
 }
 
@@ -113,6 +119,7 @@ export function findBackups(
  */
 export function unattendedChoice(verdict: Choice | Question): Choice {
   if (!('offers' in verdict)) return verdict
+
   const {offers, selected, skipped} = verdict
   const serious = selected.doubts.find(isSerious)
   const {message} = serious ?? selected.doubts[0]!
@@ -173,6 +180,7 @@ function isOfOtherGuest(target: BackupTarget, backup: Backup, vmid: number | und
 async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
   const isProven = !backup.isUnauthenticated || backup.id === guest.backup?.id
   if (isProven || guest.savedConfig === '' || parseBackupVolume(backup.id) === undefined) return false
+
   const saved = await safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const {node, volume} = yield* pve.service(BackupInventoryService).find(backup.id)

@@ -28,6 +28,7 @@ export function installAutopilot(
     .install((text) => withMapping(text, mapping), mayUpdate)
     .map((installed) => {
       if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
+
       const {configFile, kept} = installed
       const command = homelab`autopilot ${startCommand(opened.bundle)}`
       const manual: Note[] = [
@@ -60,6 +61,7 @@ export function withMapping(text: string, mapping: readonly NameMapping[]): stri
   const visitor: visitor = {
     Pair(_, {key, value}) {
       if (!isScalar(key) || !isScalar(value) || !value.range) return
+
       const mapped = mapping.find(({from, kind}) => kind === key.value && from === value.value)
       if (mapped !== undefined) edits.push({start: value.range[0], end: value.range[1], to: JSON.stringify(mapped.to)})
     },

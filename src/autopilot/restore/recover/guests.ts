@@ -117,6 +117,7 @@ export function placeArchivedGuest(
     if (placed.reason !== undefined) {
       return fail('refused', String(placed.reason.message), defined({hint: placed.reason.hint}))
     }
+
     const renamed = [...Object.entries(placed.storages), ...Object.entries(placed.bridges)]
     for (const [from, to] of renamed) {
       const isKnown = from === to || plan.mapping.some((mapped) => mapped.from === from && mapped.to === to)

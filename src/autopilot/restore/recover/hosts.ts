@@ -84,11 +84,13 @@ export function surveyHost(
     const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...others], service.host, programs)
     const empty = others.filter((path) => !occupied.includes(path))
     if (occupied.length > 0) return ok({hostname, conflict: `${occupied[0]} is not empty`, empty})
+
     const entries = parents.size === 0 ? [] : yield* query(ENTRIES, ['sh', ...parents], service.host, programs)
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
     if (service.type === 'plugin') return ok({hostname, conflict: "the service's plugin may overwrite existing data"})
     if (yield* replacesGuest(autopilot, service, backup, own)) return ok({hostname, conflict: 'the guest exists'})
+
     const application = service.type === 'docker' ? await readApplication(service, programs) : undefined
     const [container] = application?.isOk() === true ? application.value.containers : []
     return ok(container === undefined ? {hostname} : {hostname, conflict: `the container ${container.name} exists`})
@@ -107,6 +109,7 @@ function replacesGuest(
 ): ResultAsync<boolean, Failure> {
   const source = autopilot.drivers.source(service)
   if (!source.capabilities.asNewGuest) return okAsync(false)
+
   const open = () => openBackup(autopilot, service, backup)
   // Ignore files that this recovery has already restored for another guest, such as a shared base image.
   const components = backup.components?.filter(({name}) => !own.some((written) => isWithin(name, written)))
@@ -139,6 +142,7 @@ function parentsOf(path: string): string[] {
 /** True if a service runs inside this guest, judging by the guest's host name or static IP address. */
 export function runsIn({host}: ServiceSettings, hostname: string, {savedConfig}: BundledGuest): boolean {
   if (host === undefined) return false
+
   const shortName = (name: string): string | undefined => name.toLowerCase().split('.')[0]
   const name = /^(?:host)?name: (\S+)$/m.exec(savedConfig)?.[1]
   const address = host.destination.replace(/^.*@/, '')

@@ -46,6 +46,7 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
  */
 export function foldersToFill({autopilot, backup, service}: Survivor, empty: readonly string[]): string[] {
   if (autopilot.drivers.source(service).capabilities.startsService) return []
+
   const stored = (backup.components ?? []).filter(({files = 0}) => files > 0).map(({name}) => name)
   return outermost(stored.filter((name) => empty.includes(movedPath(name, service.movedPaths))))
 }
@@ -69,6 +70,7 @@ export function keepFiles(
   return safeTry(async function* () {
     const order = {from: backup, inPlace: false, missing, allowsOtherDisk: true, skipsHealthCheck: true} as const
     if (missing.length > 0) yield* await autopilot.part(RestoreRuns).restore(service, order)
+
     const loss = await findLoss(survivor, [], run)
     const filled = missing.map((folder) => movedPath(folder, service.movedPaths))
     const message = `the existing files were kept${filled.length === 0 ? '' : `, and ${filled.join(', ')} restored`}`
@@ -116,6 +118,7 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
     }
 
     if (run === undefined || !hasDatabases) return ok(undefined)
+
     const counted = yield* countRows(survivor, components, run)
     const lostRows = lossBetween(survivor, before, {components: counted, files})
     return ok(lostRows === undefined ? undefined : {problem: lostRows, hint: inPlace})
@@ -167,8 +170,10 @@ function countRows(
   const captured = autopilot.drivers.source(service).capture({run, earlier: [backup]}, () => okAsync())
   return captured.andThen(({cleanupFailure, components: present}) => {
     if (cleanupFailure !== undefined) return err(cleanupFailure)
+
     const counted = components.map((old): Result<Component, Failure> => {
       if (!isDatabase(old)) return ok(old)
+
       const current = present.find(({name}) => name === old.name)
       const isCounted = current?.database?.rows !== undefined || old.database?.rows === undefined
       if (current !== undefined && isCounted) return ok(current)

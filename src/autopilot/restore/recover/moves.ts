@@ -39,6 +39,7 @@ export function checkNewRoot(root: string, {copies, services}: AutopilotSettings
   const taken = [...sources, ...compact(copies.map(({backup}) => backup.repository ?? backup.root))]
   const overlap = taken.find((other) => isWithin(root, other) || isWithin(other, root))
   if (overlap === undefined && isWritable(root)) return ok()
+
   const reason = overlap === undefined ? 'it is not writable' : `it overlaps with ${overlap}`
   return fail('usage', `cannot store backups in ${root}: ${reason}`, {hint: 'Choose another folder'})
 }
@@ -105,6 +106,7 @@ export function isWritable(folder: string): boolean {
  */
 export function withMoves(text: string, moves: Moves, {services}: AutopilotSettings): string {
   if (Object.keys(moves).length === 0) return text
+
   const documents = parseAllDocuments(text, {merge: true})
   for (const document of documents) {
     visit(document, {
@@ -112,6 +114,7 @@ export function withMoves(text: string, moves: Moves, {services}: AutopilotSetti
         const values = map.toJS(document) as Record<string, unknown>
         const service = services.find(({name}) => name === values['name'] && 'backup_paths' in values)
         if (service !== undefined && isMovable(service)) moveService(document, map, service, moves)
+
         // A backup folder in the old home folder could not be created again.
         const {root} = values
         if (typeof root === 'string' && !fs.existsSync(root)) map.set('root', movedPath(root, moves))
@@ -124,6 +127,7 @@ export function withMoves(text: string, moves: Moves, {services}: AutopilotSetti
 
 function moveService(document: Document, map: YAMLMap, {movedPaths, paths}: ServiceSettings, moves: Moves): void {
   if (paths.every((folder) => movedPath(folder, moves) === folder)) return
+
   const values = map.toJS(document) as Record<string, unknown>
   const move = (_key: string, value: unknown): unknown => (typeof value === 'string' ? movedPath(value, moves) : value)
   for (const key of PATH_KEYS) {

@@ -74,16 +74,19 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Result
     if ('kit' in source) {
       const kit = yield* readKit(path.resolve(environment.cwd, source.kit))
       if (source.from === undefined) return openKit(host, kit, CHECK_KIT)
+
       const {repository: _, ...secrets} = kit
       return openKit(host, {...secrets, folder: backupFolderIn(path.resolve(environment.cwd, source.from))})
     }
 
     if ('storage' in source) return openStorage(host, source.storage)
+
     const existing = await loadConfig(host, host.file)
     const settings = existing.unwrapOr(undefined)
     if (settings !== undefined && destinationsOf(settings).some(({name}) => name === source.from)) {
       return openNamed(host, settings, source.from)
     }
+
     return openKit(host, yield* await accessFrom(source.from, host, existing))
   })
 }
@@ -150,6 +153,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): ResultAs
     // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
     // mistyped key or host name would take precedence over the corrected one on the next try.
     if (read?.isErr()) yield* removeSsh()
+
     // If the backup of the configuration cannot be found, use the copy of the config files in the recovery kit.
     const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
     const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
@@ -173,6 +177,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): ResultAs
         installFiles(host, folder, edited(moved, edit), mayUpdate)
       return writeWorkingConfig(host, folder, moved, bundle).map((configFile) => ({bundle, configFile, install, move}))
     }
+
     return move({})
   })
 }
@@ -189,6 +194,7 @@ function installFiles(
     const earlier = smallText(path.join(record, file.path))
     return earlier !== undefined && earlier === smallText(path.join(target, file.path))
   }
+
   const settings = files.filter((file) => isSettings(file))
   return safeTry(function* () {
     yield* writeFiles(target, mayUpdate ? settings.filter(isUnedited) : [], 'replace', environment)
@@ -235,6 +241,7 @@ function readFrom(
     const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
     const [target] = bundleTargets(settings)
     if (target === undefined) return fail('not-found', 'the recovery kit names no destination to restore from')
+
     const stored = await readBundle(host, await host.open(settings), target)
     yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
     return stored
@@ -273,6 +280,7 @@ function unpackBundle(
     files.push({path: `storages/${name}`, text})
     return path.join(folder, 'storages', name)
   }
+
   const names = new Set([...fromKit, ...index.storages].map(({storage}) => storage))
   const storages = [...names].map((name): BackupStorage => {
     const [printed, saved] = [fromKit, index.storages].map((list) => list.find(({storage}) => storage === name))
@@ -303,6 +311,7 @@ function writeWorkingConfig(
     for (const file of [GUESTS_FILE, STORED_GUESTS_FILE]) {
       yield* tryWriting(folder, () => fs.rmSync(path.join(folder, file), {force: true}))
     }
+
     yield* writeFiles(folder, [...files, ...guestFiles(GUESTS_FILE, settings, guests)], 'replace', host.environment)
     return ok(path.join(folder, AUTOPILOT_FILE))
   })

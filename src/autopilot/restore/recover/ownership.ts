@@ -62,6 +62,7 @@ export function recoveredHost(
     const guest = saved.service
     const restoreRun = runsIn(service, hostname, saved) ? earlierRestore(state, guest) : undefined
     if (restoreRun === undefined) continue
+
     const isHandedBack = restoreSteps(state, guest)
       .filter(({result}) => result?.restoreRun === restoreRun)
       .some(({run}) => hasEndedWithoutRetry(state, run, service.name))

@@ -85,6 +85,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
     for (const service of selected) {
       const choice = await chooseFor(planning, service, manual)
       if (choice.isOk()) choices.set(service.name, choice.value)
+
       candidates.push({service, found: choice.map(({backup}) => backup)})
     }
 
@@ -118,6 +119,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       const used = planned.action === 'restore' || planned.keptFiles ? planned.backup : undefined
       return {...planned, ...defined({bypassed: latest && used && findBypassed(latest, used)})}
     }
+
     const isAdded = ({subject}: Note): boolean => added.some(({storage}) => subject === `storage ${storage}`)
     return ok({
       request,
@@ -155,6 +157,7 @@ export function checkPlan(
   const causes = isFutile ? [...compact(services.map(({reason}) => reason)), ...unsearched] : []
   const [first] = [...problems, ...causes]
   if (first === undefined) return ok()
+
   const {
     hint = 'Fix the problems listed in the plan, or change the plan with --map or --only',
     message,
@@ -171,6 +174,7 @@ export function checkPlan(
 /** True if a recovery may restore guests. A name in `--only` that the config lacks may be a guest on a storage. */
 export function involvesGuests(settings: AutopilotSettings, {only}: RecoveryRequest): boolean {
   if (!settings.monitoring.cluster) return false
+
   const others = new Set(settings.services.filter((service) => !isInCluster(service)).map(({name}) => name))
   return only.length === 0 || inDependencyOrder(only, dependencies(settings)).some((name) => !others.has(name))
 }
@@ -333,15 +337,18 @@ async function planFiles(
   const {drivers, settings, state, timing} = autopilot
   const {name} = service
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
+
   const paths = outermost(writtenPaths(service, backup))
   const folders = paths.map((folder) => (service.host === undefined ? folder : `${service.host.destination}:${folder}`))
   const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders}
   if (isRehearsal === true) return planned
+
   const canMove = planning.moves !== undefined && isMovable(service)
   const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`
   const hint = canMove ? prose`${MOVE_HINT}. ${overwrite}` : overwrite
   const forbidden = canMove ? paths.find((folder) => !isWritable(folder)) : undefined
   if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
+
   const survey = await surveyHost(autopilot, service, backup, [])
   const waitsForOthers =
     drivers.source(service).capabilities.startsService === true && dependsOn(settings, name).length > 0
@@ -351,17 +358,21 @@ async function planFiles(
   if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok')) {
     return {...timed, restoreRun}
   }
+
   if (survey.isErr()) return timed
+
   const {conflict, empty = [], hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
   if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
   if (await hasIntactGuest(autopilot, service, backup)) return {...planned, action: 'keep'}
+
   // Files in a restored guest have not survived: they are as old as the guest's backup.
   const lost = (cluster?.guests ?? []).filter((guest) => guest.state === 'restore').map(({vmid}) => vmid)
   const isInLostGuest = bundle.guests.some((guest) => lost.includes(guest.vmid) && runsIn(service, hostname, guest))
   if (host !== undefined || isInLostGuest || !hasFolders(autopilot, service)) {
     return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
   }
+
   const survivor = {autopilot, service, backup}
   const stored = foldersToFill(survivor, empty)
   const lostSince = bypassed && stored.length === 0 ? await findLoss({...survivor, backup: bypassed}, []) : undefined
@@ -394,11 +405,13 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
   const timeOf = ({backup, kind}: PlannedService): number => {
     if (kind !== 'files' || backup === undefined) return 0
+
     // Services are sorted by backup time. Give all backups of one run the same time, because their order within the run
     // is irrelevant.
     const sameRun = compact(services.map((other) => other.backup)).filter(({run}) => run === backup.run)
     return Math.min(...sameRun.map(({time}) => time))
   }
+
   const names = services
     .toSorted((a, b) => waits(a.name) - waits(b.name) || timeOf(a) - timeOf(b))
     .map(({name}) => name)

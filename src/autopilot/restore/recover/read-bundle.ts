@@ -84,6 +84,7 @@ export async function accessFrom(
   const folder = backupFolderIn(typed)
   const found = await resticPassword(environment, signal)
   if (found.isErr()) return err(found.error)
+
   const password = found.value
   if (!isRemote && (password !== undefined || !needsPassword(folder))) return ok({folder, ...defined({password})})
   if (password !== undefined) {
@@ -138,14 +139,17 @@ export function readBundle(
     for (let left = all; ;) {
       const backup = selectBackup(left, {}, autopilot.timing.now())
       if (backup === undefined) return err(problem)
+
       left = left.filter((other) => other !== backup)
       const files = await readTexts(autopilot, target.service, backup)
       if (files.isErr() && files.error.kind !== 'check-failed') return err(files.error)
       if (files.isErr()) problem = files.error
+
       const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
       if (files.isErr() || index === undefined) continue
 
       if (backup.isUnauthenticated) yield* await requireTrust(host, address, hasSigningKey(autopilot))
+
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer

@@ -35,6 +35,7 @@ export async function rehearseRecovery(
         isRehearsal: true,
       })
     }
+
     failures.push(opened.error)
   }
 

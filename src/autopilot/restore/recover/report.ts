@@ -101,6 +101,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   if (restore === 'failed') {
     return {service: name, status: 'failed', ...defined({message: restored.message, hint: restored.hint})}
   }
+
   if (restore !== 'ok') return {service: name, status: 'open'}
 
   const {backupTime} = restored
@@ -117,11 +118,14 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   if (kind === 'system') {
     return incomplete || {service: name, status: 'unchecked', ...back, message: 'restored to a folder'}
   }
+
   const start = state.step(run, startStep(name))?.outcome
   if (start !== 'ok' && start !== 'failed') return {service: name, status: 'open', ...back}
+
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
   const kept = defined({kept: restored.isKept})
   if (incomplete && start === 'ok') return {...incomplete, ...kept, ...defined({hint: restored.hint})}
+
   const statusIfStarted = isHealthy ? 'healthy' : 'unchecked'
   const status = start === 'failed' ? 'unhealthy' : statusIfStarted
   const text = backupTime === undefined ? prose`${restored.message}; ${message}` : message
@@ -129,6 +133,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   if (restored.isKept !== true || restored.isCompared === true) {
     return {service: name, status, ...kept, ...back, ...defined({message: text, hint})}
   }
+
   // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
   const command =
     discovery === undefined || backup === undefined

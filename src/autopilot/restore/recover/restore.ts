@@ -55,6 +55,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
   return safeTry(async function* () {
     if (reason !== undefined) return fail('refused', String(reason.message), defined({hint: reason.hint}))
     if (action === 'keep' && planned.keptFiles === undefined) return ok(KEPT)
+
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, bypassed: planned.bypassed, problem: planned.problem}
@@ -74,6 +75,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       unreadable.push(attempt.backup)
       const next = await findBackups(autopilot, service, {guest, unreadable})
       if (next.isErr()) break
+
       const {backup: selected} = optionsOf(next.value).at(-1)!
       // The doubts about a copy were settled with its original.
       const substitute: Attempt = isNewer(attempt.backup, selected)
@@ -143,6 +145,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
     }))
     if (conflict === undefined) return ok(undefined)
     if (work.planned.keptFiles !== undefined) return keepFiles(work, backup, empty)
+
     const hint = prose`To restore it anyway: ${command}`
     const host = recoveredHost(work, service, hostname)
     if (hasBegun && host?.isOwn !== false) return ok(undefined)
@@ -157,6 +160,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
     const {guest} = host
     const ofGuest = plan.services.find((other) => other.name === guest)?.backup
     if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
+
     const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
     return ok<StepResult>({
       message,
@@ -216,6 +220,7 @@ function awaitHost(work: ServiceWork, backup: Backup): ResultAsync<HostSurvey, F
     last = await surveyHost(autopilot, service, backup, own)
     return last.isErr() && last.error.kind === 'unreachable' ? undefined : last
   }
+
   const deadline = awakeTime(timing) + (mayBoot ? BOOT_MS : 0)
   return new ResultAsync(until(survey, {clock: timing, deadline, late: () => last, pauseMs: BOOT_PAUSE_MS, signal}))
 }
@@ -248,8 +253,10 @@ async function restoreFrom(
   const placeGuest = (savedConfig: string) => placeArchivedGuest(work, savedConfig, replanned)
   const resumed = await restores.resume(restoreRun, {parallel: 1, signal, placeGuest})
   if (resumed.isErr()) return err(resumed.error)
+
   const [attempt] = resumed.value.results
   if (attempt?.ok === false) return err(attempt.error)
+
   const {outcome, result: restored} = state.step(restoreRun, name, 'restore') ?? {}
   if (outcome !== 'ok' || restored?.summary === undefined) {
     return fail('interrupted', `the restore of ${name} was interrupted`)
@@ -262,6 +269,7 @@ async function restoreFrom(
   const manual = [...replanned, ...messages.map((message): Note => ({subject: name, message, kind: 'warning'}))]
   if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
+
   // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now
   // planned. Report the time of the backup that was actually restored.
   const isSameBackup = planned.restoreRun === undefined || time === undefined
@@ -273,8 +281,10 @@ function targetOf({autopilot, plan, planned, run}: ServiceWork): RestoreTarget {
   if (kind === 'system') {
     return {inPlace: false, target: path.join(autopilot.installation.stateFolder ?? '', 'recovered', run, name)}
   }
+
   // A replacement machine has other disks, and the user has confirmed the folders in the plan.
   if (guest === undefined) return {inPlace: true, allowsOtherDisk: true}
+
   const {bridges, node, storages, vmid, without} = guest
   return {
     inPlace: false,

@@ -63,6 +63,7 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
         message: counted(plan.services.length, 'service'),
       } satisfies StepResult)
       if (replaced === undefined) return run
+
       for (const {outcome, result, service} of state.steps(replaced)) {
         if (outcome !== 'ok' && outcome !== 'failed') {
           state.endStep(replaced, service, 'failed', {...result, message: `replaced by run ${run}`})
@@ -113,8 +114,10 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
     if (service === undefined) {
       return fail('not-found', `the service ${planned.name} is no longer in the recovery bundle (config backup)`)
     }
+
     const work = {autopilot, bundle: options.bundle, since: options.since, run, plan, planned, service}
     if (name === startStep(planned.name)) return startService(work)
+
     const startsNow = planned.isLate === true && autopilot.drivers.source(service).capabilities.startsService === true
     return (startsNow ? checkDependencies(work) : ok()).asyncAndThen(() => restoreService(work))
   }
@@ -129,6 +132,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   for (const copy of autopilot.settings.copies) {
     const root = RepositoryFolder.of(copy.backup)?.root
     if (root === undefined || !(await requireAdoption(root, copy, autopilot))) continue
+
     const hint = prose`Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({
       subject: copy.name,

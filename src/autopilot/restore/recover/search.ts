@@ -107,6 +107,7 @@ function byStorage(backups: readonly GuestBackup[], jobs: readonly BackupJob[], 
     if (jobs.some((job) => job.storage === storage && savesGuest(job))) return 0
     return storage === primary ? 1 : 2
   }
+
   return backups.toSorted((a, b) => rank(a) - rank(b))
 }
 
@@ -116,6 +117,7 @@ function bestFirst(backups: readonly GuestBackup[], now: number): GuestBackup[] 
     if (isDamaged(backup)) return 2
     return backup.safetyCopy === true || isInFuture(Date.parse(backup.time), now) ? 1 : 0
   }
+
   return backups.toSorted((a, b) => rank(a) - rank(b) || Date.parse(b.time) - Date.parse(a.time))
 }
 

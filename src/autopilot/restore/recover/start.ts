@@ -35,12 +35,15 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok') {
       return fail('refused', 'the service was not started, because it was not restored')
     }
+
     if (resultOf(autopilot.state, run, restoreStep(name)).held !== undefined) {
       return ok({message: 'no health check ran'})
     }
+
     if (guest?.wasRunning === false && planned.discovery !== undefined) {
       return ok({message: isKept(work) ? 'no health check ran' : stoppedText(planned.discovery)})
     }
+
     if (guest?.wasRunning === false) {
       return ok({
         message: isKept(work)
@@ -48,6 +51,7 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
           : 'the guest stays stopped, as it was on the old cluster',
       })
     }
+
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)
@@ -111,6 +115,7 @@ function startGuest({autopilot, planned, service}: ServiceWork): ResultAsync<voi
 
 async function isRunning({autopilot, planned: {guest}, service}: ServiceWork): Promise<boolean> {
   if (guest === undefined) return false
+
   const {node, vmid} = guest
   const type = service.type === 'lxc' ? 'lxc' : 'qemu'
   const pve = await autopilot.cluster()
@@ -126,12 +131,14 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   // Query the guest's status directly. Monitoring uses the cluster's guest list, which can take ten seconds to show a
   // started guest as running.
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})
+
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
     problem = await autopilot.part(Monitor).checkOnce(checks)
     const message = checks.checks.length === 0 ? 'running' : 'its health checks pass'
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
+
   const canStart = isKept(work) && planned.kind === 'files' && kindOf(work.service).power !== undefined
   const hint = canStart ? prose`If it is stopped: ${homelab`autopilot start ${planned.name}`}` : undefined
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`, defined({hint}))

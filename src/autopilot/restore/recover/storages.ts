@@ -41,6 +41,7 @@ export function missingSecrets(storages: readonly BackupStorage[]): Note[] {
     if (keyFingerprint !== undefined && encryptionKey === undefined) {
       notes.push(note('encryption key', '--encryption-key-file FILE'))
     }
+
     return notes
   })
 }
@@ -53,6 +54,7 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapp
     for (const missing of yield* missingStorages(pve, bundle)) {
       // Without its key, the storage would accept new backups and store them unencrypted.
       if (missing.keyFingerprint !== undefined && missing.encryptionKey === undefined) continue
+
       const {encryptionKey, options, password, storage, type} = missing
       const settings = settingsOf(saved, 'storage', storage)
       const nodes = newNodes(settings, mapping)

@@ -52,9 +52,11 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
   const guests = bundle.guests.map((guest): BundledGuest => {
     const found = stored.find(({vmid}) => vmid === guest.vmid)
     if (found === undefined || found.problem !== undefined) return guest
+
     const savedConfig = guest.savedConfig || found.savedConfig
     const isSame = savedConfig === found.savedConfig || isSameGuest(guest.type, valuesOf(guest), valuesOf(found))
     if (isSame && guest.type === found.type) return {...guest, savedConfig, ...backupsOf(found, guest.service)}
+
     const message = `this backup has the VMID of ${guest.service}, but belongs to another guest`
     warnings.push({subject: found.backup.volume, message, hint: restoreAsNew(found.backup.volume)})
     return guest
@@ -67,6 +69,7 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
     .map((guest) => {
       const times = pastTimes(guest, context.now)
       if (exported === undefined) return {guest, fate: fateByAge(times, latest)}
+
       const exists = exported.has(`${topicOf(guest.type)} ${guest.vmid}`)
       return {guest, fate: exists ? {} : fateByExport(times, bundle.time)}
     })
@@ -160,8 +163,10 @@ function fateByExport([newest = Infinity]: readonly number[], exportTime: number
 /** Without an export, the only sign of a deletion is that a guest's backups ended while those of others went on. */
 function fateByAge([newest, previous]: readonly number[], latest: number): Discovery {
   if (newest === undefined) return {}
+
   const interval = Math.max(DAY_MS, newest - (previous ?? newest))
   if (latest - newest <= MISSED_INTERVALS * interval) return {}
+
   const days = Math.round((latest - newest) / DAY_MS)
   return {
     deleted: 'probably',
@@ -176,6 +181,7 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
 export function startRisk(guest: Pick<StoredGuest, 'savedConfig' | 'type'>): string | undefined {
   const values = valuesOf(guest)
   if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
+
   const settings = riskySettings(guest.type, values)
   return settings.length === 0 ? undefined : `its backup gives it access to the node (${settingNames(settings)})`
 }

@@ -64,6 +64,7 @@ export function adaptConfig(
 ): ConfigFile[] {
   const adapted = saved.map((file) => {
     if (file.path !== AUTOPILOT_FILE) return file
+
     const document = parseDocument(file.text, {merge: true})
     const hypervisor = sectionOf(document, 'hypervisor')
     if (context !== undefined) hypervisor?.set('context', context)
@@ -82,7 +83,9 @@ function setAddress(document: Document, position: number, keys: DestinationConfi
   const copies: unknown = backup?.get('copies')
   const destination = [backup, ...(isSeq(copies) ? copies.items : [])][position]
   if (!isMap(destination)) return
+
   for (const key of Object.keys(destination.toJSON() as object)) if (REPLACED.test(key)) destination.delete(key)
+
   for (const [key, value] of Object.entries(keys)) destination.set(key, value)
 }
 
@@ -111,6 +114,7 @@ export function writeFiles(
     fs.renameSync(temporary, file)
     return []
   }
+
   // Write the config file last, so that after an interruption it never refers to a missing file.
   const ordered = files.toSorted((a, b) => Number(a.path === AUTOPILOT_FILE) - Number(b.path === AUTOPILOT_FILE))
   const latest = new Map(ordered.map((file) => [file.path, file]))
@@ -133,15 +137,19 @@ export function installSsh(
     fs.appendFileSync(path.join(folder, name), text, {mode: 0o600})
     additions.set(path.join(folder, name), text)
   }
+
   const install = (): void => {
     const keyName = sshKeyName(destination)
     if (ssh?.key !== undefined && !fs.existsSync(path.join(folder, keyName))) add(keyName, `${ssh.key.trim()}\n`)
+
     for (const name of ['config', 'known_hosts'] as const) {
       const [file, text] = [path.join(folder, name), ssh?.[name]?.trim()]
       if (text === undefined || (fs.existsSync(file) && fs.readFileSync(file, 'utf8').includes(text))) continue
+
       add(name, `\n${text}\n`)
     }
   }
+
   const remove = (): void => {
     for (const [file, text] of additions) {
       const rest = fs.readFileSync(file, 'utf8').replace(text, '')
@@ -149,6 +157,7 @@ export function installSsh(
       else fs.writeFileSync(file, rest)
     }
   }
+
   return tryWriting(folder, install).map(() => () => tryWriting(folder, remove))
 }
 

@@ -43,6 +43,7 @@ export function testContents(
     }
 
     if ('notStarted' in project) warn(`the containers were not started: ${project.notStarted}`)
+
     const checks = [...databases.passed, ...('passed' in project ? project.passed : [])]
     const isPartial = databases.warnings.length > 0 || 'notStarted' in project
     return ok({checks, ...(isPartial && {partial: true as const})})

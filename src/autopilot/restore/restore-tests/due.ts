@@ -30,9 +30,11 @@ export function longestUntested<T extends TestCandidate>(candidates: readonly T[
 export function dueForTest<T extends TestCandidate>(candidates: readonly T[], now: number, nextRunAt: number): T[] {
   const isDue = ({lastTest, priority}: T): boolean => {
     if (lastTest === undefined) return true
+
     const days = lastTest.hasPassed ? INTERVAL_DAYS[priority] : RETRY_DAYS
     return lastTest.at + days * DAY_MS < nextRunAt
   }
+
   const testsPerDay = candidates.reduce((sum, {priority}) => sum + 1 / INTERVAL_DAYS[priority], 0)
   const share = Math.ceil((testsPerDay * (nextRunAt - now)) / DAY_MS)
   return longestUntested(candidates, now)

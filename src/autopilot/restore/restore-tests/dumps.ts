@@ -41,6 +41,7 @@ export async function loadDueDumps(
   for (const service of services) {
     const backup = knownBackups(autopilot, primaryTarget(settings, service)).find((known) => isTrusted(known))
     if (backup === undefined) continue
+
     const databases = dumpedDatabases(backup)
     const historyOf = (name: string): LoadHistory => loadHistory(state, service.name, name)
     const save = (name: string, history: LoadHistory): void => saveLoadHistory(state, service.name, name, history)
@@ -51,6 +52,7 @@ export async function loadDueDumps(
     } else if (due.length > 0) {
       const results = await loadDumps(autopilot, service, backup, due)
       if (signal.aborted) break
+
       for (const {name} of due) {
         const result = results.andThen((byName) => byName.get(name)!)
         if (result.isOk()) {
@@ -95,6 +97,7 @@ function loadDumps(
     if (sizeBytes * 2 > (freeBytes(TEMPORARY) ?? 0)) {
       return fail('no-capacity', `${TEMPORARY} has too little free space`)
     }
+
     const folder = yield* tryFiles(`write to ${TEMPORARY}`, () => processFolder(state))
     // A restore can change the mode of its target, so the target is inside the private folder.
     const root = path.join(folder, 'files')

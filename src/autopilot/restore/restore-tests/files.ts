@@ -60,6 +60,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<str
   const free = freeBytes(TEMPORARY) ?? 0
   if (sizeBytes * 2 <= free) return ok(TEMPORARY)
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
+
   const needed = `restoring ${formatSize(sizeBytes)} for a test needs twice that much space`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
     hint: `Free some space in ${TEMPORARY}. Restore tests fall back to the backup folder only if it is local, has enough space, and is not writable by other users`,
@@ -106,6 +107,7 @@ function restoreAndCompare(
     // some containers refuse to start without them.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
+
     const entries = yield* readFileList(autopilot, service, backup)
     // The backup of an empty folder still lists that folder, and the link through which it was configured.
     const isEmpty = entries.every(
@@ -134,6 +136,7 @@ function compareFiles(entries: readonly FileEntry[], folder: string): ResultAsyn
     for (const entry of entries) {
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue
       if (++count % FILES_PER_TURN === 0) await setImmediate()
+
       const missingOrDifferent = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
       if (missingOrDifferent !== undefined) {
         return fail('check-failed', `${entry.path} is ${missingOrDifferent} in the restored files`)
@@ -155,6 +158,7 @@ async function differenceOf(entry: FileEntry, folder: string): Promise<'differen
   if (entry.type !== 'file') return undefined
   if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
   if (entry.sha256 === undefined) return undefined
+
   const hash = createHash('sha256')
   if (stats.size <= SMALL_FILE_BYTES) hash.update(fs.readFileSync(file))
   else for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)

@@ -32,6 +32,7 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): ResultAsync
     const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
     const tested = await bootAndCheck(trial, guest, baseline)
     if (keep || signal.aborted) return tested
+
     await autopilot.timing.sleep(delayMs, signal)
     const deleted = await guest.delete()
     if (deleted.isErr()) warn(`cannot delete ${guest.label}; the next test will try again: ${deleted.error.message}`)
@@ -57,6 +58,7 @@ function bootAndCheck(
 
     const passed = yield* stopwatch.measure('check', () => checkGuest(trial, guest))
     if (passed.length > 0) return ok(passed)
+
     warn(
       'the guest has neither systemd nor health checks, so the test only boots it; add restore_testing.health_checks',
     )
@@ -74,6 +76,7 @@ async function boot(
   {shell, silent}: OriginalGuestFacts,
 ): Promise<Result<string | undefined, Failure>> {
   if (silent !== undefined) return guest.watch(trial.signal)
+
   const respond = async (): Promise<Result<string | undefined, Failure>> => {
     const ran = await guest.execute('true')
     if (ran.isOk()) return ok(undefined)
@@ -81,6 +84,7 @@ async function boot(
     if (shell === undefined) {
       return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
     }
+
     trial.warn(bootOnlyWarning("the VM's guest agent cannot run a shell"))
     return ok('guest agent answers')
   }
@@ -128,6 +132,7 @@ async function runChecks(guest: TestGuest, checks: readonly InsideCheck[]): Prom
   for (const {name, script} of checks) {
     const ran = await guest.execute(script)
     if (ran.isErr()) return err({...ran.error, message: `${name}: ${ran.error.message}`})
+
     const output = ran.value.trim()
     const failed = failure('check-failed', `${name}: ${output.split('\n').slice(0, 3).join('; ')}`)
     if (output === '') passed.push(name)
@@ -154,6 +159,7 @@ function retry<T>(
   const poll = async (): Promise<Result<T, Failure> | undefined> => {
     const done = await attempt()
     if (done.isOk()) return signal.aborted ? undefined : done
+
     const {hint, kind, message} = done.error
     // A timeout counts as a failed restore test, because the restored data may be the reason why the command hangs.
     const isObstacle = isNotTestable(done.error) && kind !== 'timeout'
@@ -162,6 +168,7 @@ function retry<T>(
       : failure('check-failed', message)
     return isObstacle && (kind === 'permission' || kind === 'check-failed') ? err(problem) : undefined
   }
+
   const late = (why: 'interrupted' | 'timeout'): Result<T, Failure> =>
     why === 'interrupted' ? fail(why, why) : err(problem)
   return until(poll, {clock, deadline: awakeTime(clock) + limitMs, late, pauseMs: PAUSE_MS, signal})

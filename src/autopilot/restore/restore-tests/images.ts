@@ -26,9 +26,11 @@ export function imageFor(
     if (typeof image !== 'string' || image.startsWith('-')) {
       return fail('not-found', `the Compose service ${name} has no image`)
     }
+
     if ((yield* findImage([image], undefined, programs)) === undefined) {
       yield* docker(['pull', '--quiet', image], daemon)
     }
+
     const [found] = yield* inspect('image', [image], imageSchema, daemon)
     const ports = Object.keys(found?.Config?.ExposedPorts ?? {}).filter((port) => port.endsWith('/tcp'))
     return ok({image: found?.Id ?? image, exposed: ports.map((port) => Number.parseInt(port, 10))})

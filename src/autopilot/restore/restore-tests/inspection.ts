@@ -50,6 +50,7 @@ export function isolationBreach(
     if (mount !== undefined) {
       return `${container} would mount ${mount.Source}, which is not part of the restored test data`
     }
+
     const field = [
       ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
       !networks.includes(host['NetworkMode']) && 'NetworkMode',

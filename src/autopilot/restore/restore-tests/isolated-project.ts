@@ -84,6 +84,7 @@ export function extraCapabilities({config}: Pick<TestService, 'config'>): string
 /** Returns why a Compose service cannot be isolated from the host for a restore test, or undefined if it can. */
 export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
   if (config['network_mode'] === 'host') return `${name} uses the network of its host, so it cannot be isolated`
+
   const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
   return key === undefined ? undefined : `${name} cannot be isolated from its host because of its "${key}" setting`
 }
@@ -200,6 +201,7 @@ function portConflict(services: readonly TestService[]): string | undefined {
       if (other !== undefined) {
         return `${other} and ${service.name} both use port ${port}, and all containers of a restore test share one network`
       }
+
       users.set(port, service.name)
     }
   }

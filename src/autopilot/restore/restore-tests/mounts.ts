@@ -45,6 +45,7 @@ export function prepareMounts(
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
       if (!writable.some((outer) => outer.source !== source && isWithin(source, outer.source))) continue
+
       const copy = path.join(folder, `nested-${copies.size}`)
       yield* await programs.run({command: 'cp', args: ['--archive', '--link', '--', source, copy]})
       copies.set(source, copy)
@@ -86,6 +87,7 @@ function isBetween(outer: string, middle: string, inner: string): boolean {
  */
 function isPlain(file: string): boolean {
   if (!fs.existsSync(file) || fs.realpathSync(file) !== file) return false
+
   const stats = fs.lstatSync(file)
   return stats.isFile() || stats.isDirectory()
 }

@@ -89,6 +89,7 @@ export function tryProject(
   return safeTry<ProjectResult, Failure>(async function* () {
     const obstacle = recorded.map((entry) => obstacleOf(entry)).find(Boolean)
     if (obstacle !== undefined) return ok({notStarted: obstacle})
+
     const hasCompose = (await programs.run({command: 'sh', args: ['-c', HAS_COMPOSE]})).isOk()
     if (!hasCompose && !signal.aborted) return ok({notStarted: 'Docker Compose is not installed on this machine'})
 
@@ -97,11 +98,13 @@ export function tryProject(
     for (const [index, entry] of recorded.entries()) {
       const image = await imageFor(entry, programs)
       if (image.isErr()) return signal.aborted ? err(image.error) : ok({notStarted: image.error.message})
+
       services.push({...entry, ...image.value, mounts: mounts[index]!})
     }
 
     const isolated = isolatedProject(name, services)
     if (typeof isolated === 'string') return ok({notStarted: isolated})
+
     const sandbox = {...isolated, name, recorded}
     const sources = new Set(mounts.flat().map(({source}) => source))
     const remove = (using: Programs) => runDocker(REMOVE, [name], undefined, using)
@@ -113,6 +116,7 @@ export function tryProject(
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined) {
       return result.map((passed) => ({passed}))
     }
+
     // A restore test runs containers without the extra Linux capabilities that they request. A missing capability might
     // have caused this failure, so do not blame the backup.
     const withheld = extraCapabilities(deprived).join(', ')
@@ -126,6 +130,7 @@ function obstacleOf(service: RecordedService): string | undefined {
   const {files, mounts, name} = service
   const system = mounts.find(({source}) => isSystemPath(source) && !TIME_ZONE_FILES.includes(source))
   if (system !== undefined) return `${name} uses ${system.source} of its host, which a restore test cannot provide`
+
   const unknown = files.find(({content}) => content === undefined)
   return unknown === undefined
     ? whyNotIsolated(service)
@@ -155,6 +160,7 @@ function start(
     // container that does not exist yet.
     const first = Object.entries(services).filter(([, service]) => service['network_mode'] === 'none')
     if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
+
     yield* up(services, '--no-start')
     const ids = yield* docker(['ps', '--all', '--quiet', '--filter', `label=${LABEL}.project=${name}`], daemon)
     const isolationProblem = isolationBreach(yield* inspect('container', ids, createdSchema, daemon), sources)
@@ -162,6 +168,7 @@ function start(
 
     const started = await up(services, '--detach')
     if (started.isOk()) return ok()
+
     // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
     // containers that depend on it.
     const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
@@ -204,8 +211,10 @@ function waitUntilHealthy(
   const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {
     const problems = await problemsOf(sandbox, programs)
     if (problems.isErr()) return err(problems.error)
+
     problem = problems.value.map(({text}) => text).join(', ')
     if (problems.value.some(({state}) => state === 'failed')) return fail('check-failed', problem)
+
     for (const {name, script} of problem === '' ? own : []) {
       const output = await programs.run({
         command: 'sh',
@@ -232,6 +241,7 @@ function waitUntilHealthy(
 function withInnerPort(check: HealthCheck, ports: ReadonlyMap<number, number>): HealthCheck {
   const {port, url} = check as {readonly port?: number; readonly url?: string}
   if (url === undefined) return port === undefined ? check : ({...check, port: ports.get(port) ?? port} as HealthCheck)
+
   const address = new URL(url)
   const outside = Number(address.port || (address.protocol === 'https:' ? 443 : 80))
   address.port = String(ports.get(outside) ?? outside)

@@ -118,6 +118,7 @@ function configOf({config, endpoints, hostConfig: host}: Definition): Record<str
 
 function healthcheckOf(check: Readonly<Record<string, unknown>>): object | undefined {
   if (listOf(check['Test']).length === 0) return undefined
+
   const duration = (nanoseconds: unknown) => (nanoseconds ? `${Math.ceil(Number(nanoseconds) / 1e6)}ms` : undefined)
   return defined({
     test: check['Test'],

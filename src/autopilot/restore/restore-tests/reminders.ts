@@ -16,6 +16,7 @@ export function reviewTests(autopilot: Autopilot): void {
   for (const service of settings.services) {
     const {backup, name, restoreTest} = service
     if (!backup || restoreTest === undefined || !catalog.hasReplicas(name)) continue
+
     const {current, latest} = testHistory(autopilot, service, recorded)
     if (hasPassed(current) && state.messages.isOpen('restore-test', name)) {
       outbox.queue({event: 'service_recovered', name, body: 'a later backup passed its test', topic: 'restore-test'})
@@ -29,6 +30,7 @@ export function reviewTests(autopilot: Autopilot): void {
     state.transaction(() => {
       UNTESTED.set(state, name, {since, isReported: isOverdue})
       if (!isOverdue || (known?.isReported === true && known.since === since)) return
+
       const reason = latest?.result === 'skipped' ? `: ${latest.reason}` : ''
       outbox.queue({
         event: 'restore_test_overdue',

@@ -12,6 +12,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 export async function testReport(autopilot: Autopilot): Promise<string | undefined> {
   const {installation, signal, testRecord} = autopilot
   if (testRecord === undefined) return undefined
+
   const recorded = testRecord.list()
   const ignore = (await installation.auditIgnore?.()) ?? []
   const audit = await (

@@ -178,10 +178,12 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       warnings.push(text)
       onNote?.(prose`${name}: ${text}`)
     }
+
     const record = (test: BackupTest | undefined): void => {
       const problem = test && !signal.aborted ? autopilot.testRecord?.add(test) : undefined
       if (problem !== undefined) warn(problem)
     }
+
     const unstarted = (failed: Failure, backup?: Backup): Result<never, Failure> => {
       if (tester !== undefined) record(unstartedTest(autopilot, service, backup, failed))
       return err(failed)
@@ -189,6 +191,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
 
     const chosen = await backupToTest(autopilot, service, this.recordedTests(service))
     if (chosen.isErr()) return unstarted(notTestable(withDetails(chosen.error, {phase: 'choose'})))
+
     const backup = chosen.value
     // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
     // service.
@@ -227,11 +230,13 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       onPhase?.(`${name}: restore`)
       const tested = await tester.test({...trial, checks: namedChecks(trial), overrides})
       if (tested.isErr()) return unstarted(tested.error, backup)
+
       const tooSlow = tested.value.result === 'booted' ? this.tooSlow(service, secondsOf(tested.value)) : undefined
       const test: BackupTest =
         tooSlow === undefined ? tested.value : {...tested.value, result: 'failed', reason: tooSlow}
       record(test)
       for (const text of remarksOf(test)) warn(text)
+
       Object.assign(stopwatch.phases, defined({restore: test.restoreSeconds, boot: test.bootSeconds}))
       proof = proofOf(test)
     }
@@ -254,6 +259,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   private tooSlow({name}: ServiceSettings, seconds = 0): string | undefined {
     const {targetMs = Infinity} = this.autopilot.settings.restoreTests
     if (seconds * 1000 <= targetMs) return undefined
+
     const limit = formatDuration(targetMs / 1000)
     return `${name} works, but its restore took ${formatDuration(seconds)}, more than the limit of ${limit}`
   }
@@ -262,6 +268,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     const {includesDuration, onFailure, onSuccess} = this.autopilot.settings.restoreTests
     if (result.isErr() && isNotTestable(result.error)) return undefined
     if (result.isErr()) return onFailure ? {event: 'restore_test_failed', failure: result.error} : undefined
+
     const {backup, warnings = []} = result.value
     const text = joinProse([`${backup} ${testOutcome(result.value, {includesDuration})}`, ...warnings], '\n')
     return onSuccess ? {event: 'restore_test_success', text} : undefined
@@ -273,6 +280,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     options: TestRunOptions,
   ): Promise<Result<RestoreTestResult, Failure>> {
     if (options.isScheduled !== true || !isInCluster(service)) return this.test(run, service, options)
+
     const {autopilot} = this
     const {settings, timing} = autopilot
     const {newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())

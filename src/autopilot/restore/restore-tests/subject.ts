@@ -30,6 +30,7 @@ export function backupToTest(
       .filter(({time}) => !isInFuture(time, autopilot.timing.now()))
       .sort((a, b) => b.time - a.time)[0]
     if (newest?.state === 'damaged' && !(usable.isOk() && isNewer(usable.value, newest))) return ok(newest)
+
     const backup = yield* usable
     if (newest !== undefined && isNewer(newest, backup)) return ok(newest)
 
@@ -50,6 +51,7 @@ async function testableCopies({drivers, settings}: Autopilot, service: ServiceSe
   const source = drivers.source(service)
   const sandbox = source.tester ?? source.sandbox
   if (sandbox === undefined) return targets
+
   const testable: BackupTarget[] = []
   for (const target of targets) {
     const destination = await drivers.destination(target)

@@ -56,6 +56,7 @@ export class Stopwatch {
       this.phases[phase] = Math.round((this.now() - started) / 1000)
       return done.mapErr((failed) => inPhase(phase, failed))
     }
+
     return new ResultAsync(measured())
   }
 }

@@ -38,6 +38,7 @@ export function readClusterMap(autopilot: Autopilot): ResultAsync<ClusterMap, Fa
   return safeTry(async function* () {
     const {monitoring, services} = autopilot.settings
     if (!monitoring.cluster && !services.some((service) => isInCluster(service))) return ok(NO_CLUSTER)
+
     const pve = yield* await autopilot.cluster()
     const facts = yield* pve.service(BackupAuditService).collect({signal: autopilot.signal, templates: true})
     const {audited, backups, guests, nodes, storages} = facts
@@ -54,6 +55,7 @@ export function readClusterMap(autopilot: Autopilot): ResultAsync<ClusterMap, Fa
 
 function configEntry({config, guest}: GuestFacts): (readonly [Guest, GuestConfig])[] {
   if (config === undefined) return []
+
   const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
   const storages = compact(disksOf(guest.type, {now, next: now}).map(({storage}) => storage))
   const addresses = Object.values(now).flatMap((value) =>

@@ -50,6 +50,7 @@ export class Locations {
 
   guestOf(service: ServiceSettings): Guest | undefined {
     if (!isInCluster(service)) return undefined
+
     const [type, selector] = guestSelector(service)
     return this.cluster.guests.find(
       (guest) => guest.type === type && (selector === `vmid=${guest.vmid}` || selector === guest.name),
@@ -65,6 +66,7 @@ export class Locations {
 
     const guest = this.guestOf(service)
     if (guest === undefined) return {with: [], isElsewhere: false}
+
     const {storages = []} = this.cluster.configs.get(guest) ?? {}
     const disks = storages.map((storage) => this.ofStorage(storage, guest.node))
     return lostWithAny([{with: [guest.node], isElsewhere: false}, ...disks])
@@ -93,6 +95,7 @@ export class Locations {
     // Every node has its own instance of a storage that is not shared.
     let needed = node === undefined ? [] : [node]
     if (facts !== undefined && storage?.shared) needed = nodes.filter((other) => dependsOnNode(name, other, facts))
+
     const server = storage?.options['server']
     const host = server === undefined ? {with: [], isElsewhere: false} : this.ofHost(String(server))
     return {with: [...new Set([name, ...host.with, ...needed])], isElsewhere: host.isElsewhere && needed.length === 0}
@@ -129,6 +132,7 @@ export class Locations {
     const {guests, nodes, storages} = this.cluster
     if (name === THIS_MACHINE) return this.here
     if (storages.some(({storage}) => storage === name)) return this.ofStorage(name, undefined)
+
     const {backup, services} = this.autopilot.settings
     const used = [this.ofFolder(backup), ...services.map((service) => this.ofService(service))]
     const atHome = [
@@ -146,6 +150,7 @@ export class Locations {
       compact(targets.map((target) => catalog.scan(target)?.device))
     const devices = new Set(scannedDevices(copyTargets({copies: [destination]}, settings.services)))
     if (devices.size === 0) return []
+
     const primary = scannedDevices(settings.services.map((service) => primaryTarget(settings, service)))
     const locations: Location[] = []
     if (localDevices(settings.services).some((device) => devices.has(device))) locations.push(this.here)

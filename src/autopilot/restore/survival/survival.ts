@@ -51,6 +51,7 @@ export class Survival {
     // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
     // layout whenever it is available.
     if (cluster.isErr() && services.some(isInCluster)) return err(cluster.error)
+
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
     const placements = await this.#placements(services, locations)
     const known = knownNames(placements)
@@ -105,6 +106,7 @@ export class Survival {
       const {location, replicas} = this.#placement(service, locations, [])
       // The first run will also make the configured copies.
       if (replicas.length === 0 && this.autopilot.settings.copies.length > 0) return []
+
       const backups =
         replicas.length > 0 ? replicas.map((replica) => replica.location) : this.#planned(service, locations)
       const lost = singlePointOfLoss(location, [...backups, ...locations.ofStoragesInUse(service)])
@@ -141,6 +143,7 @@ export class Survival {
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup} = this.autopilot.settings
     if (!isInCluster(service)) return [locations.ofFolder(backup)]
+
     const fallback = locations.ofStoragesInUse(service).length === 0 ? backup.fallbackStorage : undefined
     const storage = pinnedSetting(backup, service)?.storage ?? fallback
     return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
@@ -158,6 +161,7 @@ export class Survival {
       for (const {id, time} of found.filter(isTrusted)) {
         const storage = parseBackupVolume(id)?.storage
         if (storage === undefined || byStorage.has(storage)) continue
+
         const location = locations.ofStorage(
           storage,
           locations.cluster.backups.get(id) ?? locations.guestOf(service)?.node,
@@ -225,12 +229,14 @@ export class Survival {
 function presenceOf(service: ServiceSettings, locations: Locations): Placement['presence'] {
   if (service.isGone) return 'deleted'
   if (!isInCluster(service)) return 'known'
+
   const guest = locations.guestOf(service)
   return guest !== undefined && locations.cluster.configs.has(guest) ? 'known' : 'uncertain'
 }
 
 function impliedLocation(backup: BackupSettings, locations: Locations): Location {
   if (backup.server !== undefined) return locations.ofHost(backup.server.server)
+
   const isStorage = backup.root === undefined && backup.repository === undefined
   return isStorage ? locations.ofStorage(backup.storage ?? '', undefined) : locations.ofFolder(backup)
 }
@@ -250,6 +256,7 @@ function knownNames(placements: readonly Placement[]): string[] {
  */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === THIS_MACHINE) return [lost, ...ownNodes]
+
   const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']
   return server === undefined ? [lost] : [lost, ...hostLocation(String(server)).with]
 }

@@ -116,6 +116,7 @@ export class Daemon {
     const apply = async (): Promise<void> => {
       const next = await this.changed()
       if (next === undefined) return
+
       this.outdated.abort()
       const wasChecked = this.autopilot.settings.monitoring.services.filter((service) => isChecked(service))
       this.autopilot.reload(next)
@@ -124,9 +125,11 @@ export class Daemon {
           this.autopilot.part(Monitor).dropOutage(service.name)
         }
       }
+
       this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
       for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
     }
+
     this.reloading = this.reloading.then(() => this.attempt('settings', apply))
     return this.reloading
   }
@@ -176,6 +179,7 @@ export class Daemon {
     const {settings, timing} = this.autopilot
     const {cluster, intervalMs, services} = settings.monitoring
     if (!cluster && services.length === 0) return
+
     const batches = Math.max(1, Math.min(services.length, Math.floor(intervalMs / MIN_BATCH_GAP_MS)))
     const started = timing.now()
     const heartbeat = new Heartbeat(this.autopilot, batches)
@@ -184,6 +188,7 @@ export class Daemon {
       this.inBackground('messages', () => this.outbox.deliver())
       if (!signal.aborted) this.inBackground('heartbeat', () => heartbeat.after(part))
     }
+
     await this.attempt('monitoring', () => check(services, 0))
     await Promise.all(
       Array.from({length: batches}, async (_, part) => {
@@ -209,6 +214,7 @@ export class Daemon {
       this.isWarm ||= Math.abs(timing.now() - this.startedAt) >= WARM_UP_MS
       const ready = jobs.filter(({name}) => name !== 'summary' || this.isWarm)
       for (const job of ready) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
+
       const now = timing.now()
       // Also retry now if the next retry is implausibly far away, which happens after the system clock was set back.
       if (now >= resumeAt || resumeAt > now + RESUME_MS) {
@@ -238,6 +244,7 @@ export class Daemon {
     const {timing} = this.autopilot
     for (let next = timing.now(); !signal.aborted;) {
       if (timing.now() - next >= intervalMs) next = timing.now()
+
       await this.attempt('daemon', work)
       const now = timing.now()
       // Cap the wait at one interval, in case the system clock was set back.

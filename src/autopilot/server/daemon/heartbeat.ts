@@ -29,6 +29,7 @@ export class Heartbeat {
   async after(batch: number): Promise<void> {
     this.#left.delete(batch)
     if (this.#left.size > 0) return
+
     this.begin()
     const {heartbeat} = this.autopilot.settings
     // Accept a self-signed certificate if the heartbeat server is on the local network.
@@ -58,6 +59,7 @@ export class Heartbeat {
  */
 export function heartbeatUrl(heartbeat: string, isHealthy: boolean): string {
   if (isHealthy) return heartbeat
+
   const url = new URL(heartbeat)
   if (url.searchParams.has('status')) url.searchParams.set('status', 'down')
   else url.pathname = `${url.pathname.replace(/\/+$/, '')}/fail`

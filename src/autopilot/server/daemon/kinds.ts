@@ -22,6 +22,7 @@ export function runsOf(autopilot: Autopilot) {
     update: autopilot.part(UpdateRuns),
   }
 }
+
 export type Runs = ReturnType<typeof runsOf>
 
 /** How many services each kind of run processes in parallel. */

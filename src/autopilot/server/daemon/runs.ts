@@ -94,6 +94,7 @@ export class DaemonRuns {
           return async (signal) => {
             const hasWork = run !== undefined && (await this.runs().backup.leaveToJobs(run, backedUp))
             if (hasWork) await this.carryOut('backup', run, signal)
+
             await refreshTargets(this.autopilot.fresh(), [])
             await this.exportCluster(signal)
           }
@@ -106,6 +107,7 @@ export class DaemonRuns {
         windowMs: updates.windowMs,
         begin: () => {
           if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.checkForUpdates(updated, signal)
+
           const run = this.runs().update.plan(updated, true)
           return (signal) => this.carryOut('update', run, signal)
         },
@@ -121,9 +123,11 @@ export class DaemonRuns {
       reviewTests(this.autopilot)
       const services = tests.due(schedule)
       if (services.length === 0) return async () => {}
+
       const run = tests.plan(services, true)
       return (signal: AbortSignal) => this.carryOut('restore-test', run, signal)
     }
+
     return {name: 'restore-test', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
   }
 
@@ -137,6 +141,7 @@ export class DaemonRuns {
       outbox.queue(weeklySummary(this.autopilot))
       return async () => void (await outbox.deliver())
     }
+
     return {name: 'summary', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
   }
 
@@ -162,9 +167,11 @@ export class DaemonRuns {
     if (!isRequestable(kind)) {
       return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(REQUESTABLE).join(', ')}`})
     }
+
     const {services} = this.autopilot.settings
     const unknown = names.find((name) => !services.some((service) => service.name === name))
     if (unknown !== undefined) return fail('not-found', `service "${unknown}" not found`)
+
     const chosen = services.filter((service) =>
       names.length > 0 ? names.includes(service.name) : REQUESTABLE[kind]?.(service) === true,
     )
@@ -174,6 +181,7 @@ export class DaemonRuns {
         `cannot start the ${kind}: it is not enabled for any service. Name the services in the request`,
       )
     }
+
     return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
   }
 
@@ -200,6 +208,7 @@ export class DaemonRuns {
     plan: () => string,
   ): Result<RequestedWork, Failure> {
     if (same !== undefined) return ok({name: kind, run: same, work: async () => {}})
+
     const [first] = services
     const free = first !== undefined && services.length === 1 ? this.autopilot.state.checkUnlocked(first.name) : ok()
     return this.checkNotPaused()
@@ -228,10 +237,12 @@ export class DaemonRuns {
   due({begin, name, schedule, windowMs}: Job): Work[] {
     const {settings, state, timing} = this.autopilot
     if (this.checkNotPaused().isErr()) return []
+
     const work = state.transaction(() => {
       const now = timing.now()
       const remembered = this.lastStarts.get(name) ?? 0
       if (remembered <= now && remembered > (state.lastTime(name) ?? 0)) state.setLastTime(name, remembered)
+
       const last = state.lastTime(name)
       // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
       // wrong.
@@ -242,10 +253,12 @@ export class DaemonRuns {
 
       const known = this.upcoming.get(name)
       if (known?.last === last && known.schedule === schedule && known.at > now) return []
+
       const next = nextScheduled(schedule, Math.max(last, now - windowMs) / 1000, settings.timeZone)
       const at = next === undefined ? Number.POSITIVE_INFINITY : next * 1000
       this.upcoming.set(name, {last, at, schedule})
       if (at > now) return []
+
       state.setLastTime(name, now)
       return [{name, work: begin()}]
     })
@@ -263,6 +276,7 @@ export class DaemonRuns {
     // `autopilot deploy` pauses jobs and then restarts the daemon. Ignore the pause at startup, so that interrupted
     // jobs are still resumed.
     if (!isStart && this.checkNotPaused().isErr()) return []
+
     const active = state.activeRuns()
     const {windowMs} = settings.updates
     const recent = state.runs(RECENT_RUNS)
@@ -276,9 +290,11 @@ export class DaemonRuns {
       if (endedAt !== undefined || active.has(id) || this.current.has(id)) return false
       // `recover` resumes its own restores, which need its temporary config.
       if (kind === 'restore' && isRecovering) return false
+
       const steps = state.steps(id)
       // After its window, such an update is resumed once more. That installs nothing, and only sends the warning.
       if (kind === 'update' && isWaitingSilently(steps)) return true
+
       // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
       // from its start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
@@ -301,6 +317,7 @@ export class DaemonRuns {
    */
   copies(pauseMs: number): Work[] {
     if (this.checkNotPaused().isErr()) return []
+
     const copies = this.runs().copy
     const due = copies.due(pauseMs).filter(({destination}) => !this.copying.has(destination.name))
     return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
@@ -325,6 +342,7 @@ export class DaemonRuns {
     this.current.add(run)
     const left = kind === 'restore-test' ? await this.runs()[kind].sweep() : ok()
     if (left.isErr()) this.log(`${kind}: ${left.error.message}`)
+
     const done = await this.runs()
       [kind].resume(run, options)
       .finally(() => this.current.delete(run))
@@ -338,6 +356,7 @@ export class DaemonRuns {
     for (const result of done.isOk() ? done.value.results : []) {
       if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
     }
+
     await this.autopilot.part(Outbox).deliver()
     if (kind === 'backup' && done.isOk()) await this.loadDumps(done.value.results, signal)
   }
@@ -357,6 +376,7 @@ export class DaemonRuns {
     const {clusterExport} = autopilot.settings
     if (clusterExport === undefined || signal.aborted) return
     if (this.checkNotPaused().isErr()) return
+
     const stored = await storeExport(autopilot, clusterExport)
     const problems = stored.isOk() ? (stored.value.warnings ?? []) : [bundleWarning(stored.error)]
     for (const problem of problems) this.log(`cluster configuration export: ${String(problem)}`)
@@ -367,6 +387,7 @@ export class DaemonRuns {
     const {update} = this.runs()
     for (const service of services) {
       if (signal.aborted) return
+
       const found = await update.check(service)
       if (found.isErr()) this.log(`update --check ${service.name}: ${found.error.message}`)
       if (!state.updating().has(service.name)) await update.pruneRollbackPoints(service)

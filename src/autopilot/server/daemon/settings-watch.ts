@@ -74,14 +74,17 @@ export class SettingsWatch {
     const now = timing.now()
     const areGuestsDue = settings.guests !== undefined && Math.abs(now - this.guestsAt) >= GUESTS_MS
     if (digest === this.digest && digest !== '' && this.problem === '' && !areGuestsDue) return undefined
+
     this.guestsAt = now
     const isChanged = digest !== this.digest
     this.digest = digest
     const read = await this.read(isChanged)
     this.problem = read.match(() => '', failureText)
     if (read.isErr()) return undefined
+
     const text = textOf(read.value, digest)
     if (text === this.used) return undefined
+
     this.used = text
     return this.reader.open(read.value)
   }
@@ -95,7 +98,9 @@ export class SettingsWatch {
         hint: prose`To approve the config file: ${homelab`config trust ${file}`}`,
       })
     }
+
     if (alone.value.guests === undefined) return alone
+
     // If the config file has changed, create a new autopilot instance, because the file may now point to a different
     // cluster.
     const autopilot = isChanged ? await this.reader.open(alone.value) : this.autopilot

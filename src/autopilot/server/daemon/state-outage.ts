@@ -44,6 +44,7 @@ export class StateOutage {
     }
 
     if (this.#unreported === undefined) return
+
     const impact = state.isTemporary
       ? 'Backups and checks continue, but updates are postponed and old backups are not deleted'
       : 'The state database works again'

@@ -38,6 +38,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
         const copy = copyOf(status)
         return copy !== undefined && copyVerdict(status, copy) === 'ok' && isThisWeek(copy.createdAt)
       }
+
       return tally(`Copied to ${name}`, copied, hasCopy)
     }),
     ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
@@ -72,6 +73,7 @@ export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typ
 
 function section(heading: string, items: readonly string[]): string[] {
   if (items.length === 0) return []
+
   const listed = items.slice(0, MAX_LISTED)
   if (items.length > MAX_LISTED) listed.push(`and ${items.length - MAX_LISTED} more`)
   return [heading, ...listed.map((item) => `- ${item}`)]
@@ -98,6 +100,7 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
   )
   const guests = statuses.filter(({name}) => bootable.some((service) => service.name === name))
   if (guests.length === 0) return []
+
   const since = timing.now() - MONTH_DAYS * DAY_MS
   const booted = guests
     .filter(({testResult}) => testResult === 'booted' || testResult === 'restored')

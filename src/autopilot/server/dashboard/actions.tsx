@@ -54,8 +54,10 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     const [name = '', wanted = ''] = [c.req.param('name'), c.req.param('action')]
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return fail('not-found', `service "${name}" not found`)
+
     const action = Object.hasOwn(actions, wanted) ? actions[wanted] : undefined
     if (action?.fits(service) !== true) return fail('not-found', `${name} has no action "${wanted}"`)
+
     const plan = await action.plan(service, chosen)
     return plan.map((found) => ({
       action: {...action, label: action.labelFor?.(service) ?? action.label},
@@ -81,6 +83,7 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     const form = await formOf(c)
     const {answer, digest, form: formId, key: _, preview, ...chosen} = form
     if (preview !== undefined) return c.redirect(`${actionPath(c)}?${new URLSearchParams(chosen)}`, 303)
+
     const found = await planned(c, chosen)
     const submission = JSON.stringify([actionPath(c), form])
     const redirect = (next: Result<string, Failure>): Reply =>
@@ -88,11 +91,14 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     const earlier = started.get(submission)
     if (earlier !== undefined) return redirect(await earlier)
     if (found.isErr()) return showError(c, found.error)
+
     const {plan} = found.value
     if (digest !== found.value.digest) return showPlan(c, found.value, CHANGED_PLAN)
     if (plan.answer !== undefined && answer?.trim() !== plan.answer) return showPlan(c, found.value, WRONG_NAME)
+
     const next = begin(plan, c.req.param('name'))
     if (formId !== undefined) started.set(submission, next)
+
     for (const old of [...started.keys()].slice(0, -MAX_REMEMBERED)) started.delete(old)
     if ((await next).isErr()) started.delete(submission)
     return redirect(await next)

@@ -68,6 +68,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
       // Read-only users must not see a service's push (check-in) URL, because calling it can hide an outage or raise an
       // alert.
       if (visitorOf(c)?.token.scope !== 'act') return undefined
+
       const path = pushed.pathOf(c.req.param('name') ?? '')
       return path && (autopilot.settings.dashboardUrl ?? new URL(c.req.url).origin) + path
     },
@@ -112,6 +113,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   addPages(app, autopilot, pages, sources)
   addActions(app, autopilot, pages)
   if (!site.access.isReadOnly) addFiles(app, autopilot, pages)
+
   addApi(app, autopilot, site, sources)
   return app
 }

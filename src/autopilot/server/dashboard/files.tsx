@@ -32,10 +32,12 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
         hint: 'To access the files, restore the backup as a new guest',
       })
     }
+
     const id = c.req.query('backup')
     const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
     return chooseForRestore(fresh, service, request).map(({verdict}) => ({verdict, service}))
   }
+
   const ask = (c: Context, page: 'download' | 'files', {name}: ServiceSettings, question: Question) =>
     show(
       c,
@@ -48,10 +50,13 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
+
     const {service, verdict: choice} = found.value
     if ('offers' in choice) return ask(c, 'files', service, choice)
+
     const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
     if (opened.isErr()) return showError(c, opened.error)
+
     const folder = opened.value
     const search = {backup: choice.backup, folder: folder.path, isThorough: c.req.query('search') === 'all'}
     const {partInPlace} = fresh.drivers.source(service).capabilities
@@ -66,6 +71,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
+
     const {service, verdict} = found.value
     // This backup only resolves the path. The user chooses among the versions in all backups.
     const {backup} = optionsOf(verdict).at(-1)!
@@ -74,6 +80,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
       findVersions(fresh, service, path).map((versions) => ({...versions, path})),
     )
     if (listed.isErr()) return showError(c, listed.error)
+
     const canRestore = fresh.drivers.source(service).capabilities.partInPlace === true
     return show(c, <VersionsPage {...listed.value} service={service.name} canRestore={canRestore} clock={clock()} />)
   })
@@ -82,8 +89,10 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
+
     const {service, verdict} = found.value
     if ('offers' in verdict) return ask(c, 'download', service, verdict)
+
     const prepared = await download(fresh, service, verdict.backup, c.req.query('path') ?? '')
     return prepared.match(
       ({content, name, sizeBytes}) => {

@@ -54,6 +54,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     const snapshot = await cluster.latest()
     const found = facts.service(c.req.param('name'), rangeOf(c))
     if (found.isErr()) return showError(c, found.error)
+
     const service = serviceViews(autopilot, [found.value], snapshot)[0]!
     return show(
       c,
@@ -78,6 +79,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   app.get('/backups/report', async (c) => {
     const html = site.access.isReadOnly ? undefined : await testReport(autopilot.fresh())
     if (html === undefined) return c.notFound()
+
     // The report embeds its style and pictures. Its own policy allows only that style.
     c.header(
       'Content-Security-Policy',
@@ -115,6 +117,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   app.get('/runs/:run', async (c) => {
     const found = facts.run(c.req.param('run'))
     if (found.isErr()) return showError(c, found.error)
+
     const {kind, steps} = found.value
     const restored = steps
       .filter(({outcome}) => kind === 'restore' && outcome === 'ok')

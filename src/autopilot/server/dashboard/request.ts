@@ -15,6 +15,7 @@ export function receive(): MiddlewareHandler {
     try {
       const tooLarge = await limit(c, async () => {})
       if (tooLarge) return tooLarge
+
       // Hono caches the request body, so reading the body again in a route cannot fail.
       await c.req.arrayBuffer()
     } catch {

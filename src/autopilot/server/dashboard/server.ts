@@ -94,6 +94,7 @@ function tlsServer(app: Hono, {cert, key}: Certificate): Listener {
     })
     socket.once('data', (first: Buffer) => {
       if (first[0] !== TLS_HANDSHAKE) return answerPlainHttp(socket, first, app)
+
       clearTimeout(timer)
       socket.pause().unshift(first)
       secure.emit('connection', socket)
@@ -116,11 +117,13 @@ function asFailure({code, message}: NodeJS.ErrnoException, address: string): Fai
       hint: 'Choose another port, e.g. --listen 127.0.0.1:8418',
     })
   }
+
   if (code === 'EACCES') {
     return failure('permission', `cannot listen on ${address}: permission denied`, {
       hint: 'Choose a port above 1023 with --listen',
     })
   }
+
   if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
     return failure(
       'usage',
@@ -130,5 +133,6 @@ function asFailure({code, message}: NodeJS.ErrnoException, address: string): Fai
       },
     )
   }
+
   return failure('unexpected', `cannot listen on ${address}: ${message}`)
 }

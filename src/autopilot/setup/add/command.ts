@@ -96,6 +96,7 @@ export abstract class AddCommand extends AutopilotCommand {
   protected refuseIfDeployed(folder: string, hint: string): void {
     const {container} = this
     if (container === undefined) return
+
     this.fail(
       'refused',
       `the autopilot runs in the container ${container}, so it cannot access ${folder} on this machine`,
@@ -135,6 +136,7 @@ export abstract class AddCommand extends AutopilotCommand {
     const settings = await this.settingsWith(addition)
     const isFirst = this.initialText !== undefined
     if (!isFirst) this.unwrap(checkEditable(settings.file, this.environment))
+
     const tested = flags['skip-test'] ? [] : [await this.testOrFail(addition, settings, dryRun)]
     const guests = await this.knownGuests()
     const {file, insertions} = await this.unwrap(
@@ -181,6 +183,7 @@ export abstract class AddCommand extends AutopilotCommand {
     const tested = await this.test(addition, settings, isDryRun, warnings)
     for (const warning of warnings) await this.warning(warning)
     if (tested.isOk()) return tested.value
+
     const {hint = 'Fix the cause and try again, or add --skip-test'} = tested.error
     return this.fail({...tested.error, hint: prose`Nothing was added. ${hint}`})
   }
@@ -192,8 +195,10 @@ export abstract class AddCommand extends AutopilotCommand {
       for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
         writeSecret(files[key]!, secret.reveal(), environment)
       }
+
       if (existingText(candidate.file) === undefined) replaceFile(candidate.file, candidate.text, environment.unique())
       else overwriteConfig(candidate.file, candidate.text, environment)
+
       this.savedSecrets = files
       return candidate
     })
@@ -247,6 +252,7 @@ export function checkName(
   if (!/^[A-Za-z0-9][\w.-]*$/.test(name)) {
     return fail('usage', `invalid name "${name}"`, {hint: 'Use letters, digits, dots, dashes and underscores'})
   }
+
   if (taken.every((other) => other.name !== name)) return ok()
   return fail('already-exists', `a ${noun} named ${name} already exists`, {hint})
 }

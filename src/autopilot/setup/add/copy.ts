@@ -54,6 +54,7 @@ export function parseDestination(typed: string, environment: AppEnvironment): Re
  */
 export function destinationName({address, key}: CopyAddress): string {
   if (key === 'repository') return validName(address.split(':')[0]!, 'copy')
+
   const folder = path.basename(address) === DISK_FOLDER ? path.dirname(address) : address
   return validName(path.basename(folder), 'copy')
 }
@@ -97,6 +98,7 @@ export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddr
     ),
   )
   if (same === undefined) return ok()
+
   const use = same.isPrimary ? 'holds the primary backups' : `is the destination ${same.name}`
   return fail('already-exists', `${address} already ${use}`, {hint: 'Choose another disk, server or storage'})
 }

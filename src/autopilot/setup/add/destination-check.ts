@@ -67,6 +67,7 @@ export function checkDestination(
       const folders = isPrimary ? await responsiveFolders(destinationsOf(settings)) : [folder]
       for (const source of sources) for (const other of folders) yield* checkSeparate(source, other)
       if (!isPrimary) yield* checkConnected(folder)
+
       yield* checkWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
       warnings.push(...(await sameDiskWarnings(autopilot, destination, folder, sources)))
@@ -77,6 +78,7 @@ export function checkDestination(
     if (repositoryAddress(backup) !== undefined && targets.some(({service}) => isInCluster(service))) {
       warnings.push(GUESTS_IN_RESTIC)
     }
+
     return ok(warnings)
   })
 }
@@ -88,6 +90,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
   return safeTry(async function* () {
     if (folder !== undefined) yield* openMarkedFolder(folder, destination, autopilot, {create: true})
     if (repository === undefined) return ok()
+
     yield* ensureRepository(autopilot, yield* locate(autopilot, destination, repository, true))
     return ok()
   })
@@ -125,6 +128,7 @@ async function responsiveFolders(destinations: readonly DestinationSettings[]): 
   for (const folder of compact(destinations.map(({backup}) => folderOf(backup)))) {
     if (await isFolderResponsive(folder)) folders.push(folder)
   }
+
   return folders
 }
 
@@ -164,6 +168,7 @@ function secretWarnings(
   sources: readonly Source[],
 ): string[] {
   if (installation.keyFile === undefined) return []
+
   const secrets = path.dirname(installation.keyFile)
   const unencrypted = destinations.filter(({backup}) => !isEncrypted(backup))
   const readable = compact(unencrypted.map(({backup}) => folderOf(backup)))
@@ -205,6 +210,7 @@ async function checkSpace(
   const availableBytes = await freeSpace(folder)
   const destination = targets[0]?.destination
   if (availableBytes === undefined || destination === undefined) return ok([])
+
   const services = targets.map(({service}) => service)
   const estimate = await autopilot.part(StorageEstimates).all(services, {signal: autopilot.signal, isQuick: true})
   let firstBytes = 0
@@ -227,6 +233,7 @@ async function checkSpace(
 
   const forecast = estimate.destinations?.find((other) => other.destination === destination.name)
   if (forecast === undefined) return ok([])
+
   // The forecast has no free space for a destination that has never been scanned.
   const missingBytes = (forecast.neededBytes ?? 0) - availableBytes
   const lack = spaceWarning({space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}, ...forecast})
@@ -250,6 +257,7 @@ async function sameDiskWarnings(
   const others = await responsiveFolders(destinationsOf(settings).filter(({name}) => name !== destination.name))
   const shared = [...others, '/'].find((other) => isSameDisk(folder, other))
   if (shared === undefined) return []
+
   const disk = shared === '/' ? 'the system disk' : `the same disk as the backups in ${shared}`
   return [
     prose`${folder} is on ${disk}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand(destination)}`,
@@ -263,12 +271,14 @@ function checkRepository(autopilot: Autopilot, destination: DestinationSettings)
   return safeTry(async function* () {
     // Users may set up the backups first, and install restic before the first of them runs.
     if (address === undefined || (isPrimary && !isEncrypted(backup))) return ok()
+
     yield* await autopilot.programs.run({command: 'restic', args: ['version']})
     const opened = yield* findRepository(autopilot, yield* locate(autopilot, destination, address, false))
     if (opened !== undefined) yield* opened.repository.identify()
     return ok()
   }).mapErr((failed) => {
     if (!failed.message.includes('wrong password')) return failed
+
     const fix = isPrimary ? prose`To use its backups: ${homelab`autopilot recover`}` : EXISTING_COPY
     return {...failed, hint: prose`The destination already has a restic repository. ${fix}`}
   })

@@ -21,10 +21,12 @@ export async function dataDisks(mounts = mountTable()): Promise<{point: string; 
   const disks: {point: string; free: number}[] = []
   for (const point of mountedDisks(mounts)) {
     if (SYSTEM_MOUNT.test(point) || !(await isFolderResponsive(point))) continue
+
     const free = freeBytes(point)
     // Containers also mount single files.
     if (free === undefined || !fs.existsSync(`${point}/`)) continue
     if (['/', ...disks.map((disk) => disk.point)].some((other) => isSameDisk(point, other))) continue
+
     disks.push({point, free})
   }
 
@@ -38,6 +40,7 @@ export async function dataDisks(mounts = mountTable()): Promise<{point: string; 
 export async function diskChoices(used: readonly string[], mounts = mountTable()): Promise<Choice[]> {
   const disks = await dataDisks(mounts)
   if (disks.length === 0) return [{value: 'no-disk', text: 'A second disk', obstacle: 'none is mounted'}]
+
   // One disk may be mounted inside another. Comparing devices instead of paths would hang on an unreachable share.
   const deepestFirst = mountedDisks(mounts).sort((a, b) => b.length - a.length)
   const usedDisks = used.map((address) => deepestFirst.find((point) => isWithin(address, point)))
@@ -73,6 +76,7 @@ export async function copyChoices(autopilot: Autopilot): Promise<Choice[]> {
 async function copyStorages(autopilot: Autopilot): Promise<Choice[]> {
   const {backup, services} = autopilot.settings
   if (!services.some((service) => isInCluster(service))) return []
+
   const found = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
   return found.isOk() ? storageChoices(found.value.storages, backup.storage ?? backup.fallbackStorage) : []
 }

@@ -30,9 +30,11 @@ export function checkReadable(
         hint: 'Check that the path is correct and the disk is mounted',
       })
     }
+
     if (tagged(records, 'denied').length > 0) {
       return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Log in as a user who can read the folder'})
     }
+
     return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
   })
 }

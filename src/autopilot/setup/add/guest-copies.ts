@@ -26,6 +26,7 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
     // If the copy destination is a Proxmox storage, Proxmox VE writes to it directly. The autopilot then needs no
     // access to the guests' backup files.
     if (guests.length === 0 || destination.backup.storage !== undefined) return ok()
+
     const pve = yield* await autopilot.cluster()
     const batch = {}
     for (const guest of guests) {
@@ -38,6 +39,7 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
         notSimulated('transfer backups over SSH', 'To copy guest backups, use a real cluster instead of the simulator'),
       )
     }
+
     const reasons = guests.map(({name}) => ({purpose: 'copies' as const, service: name}))
     const {nodes} = yield* pve.repository(Inventory).resources('node')
     for (const {node, status} of nodes) if (status === 'online') yield* tryNode(autopilot, pve, node, reasons)

@@ -61,10 +61,12 @@ export abstract class AddServiceCommand extends AddCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (this.container === undefined) this.unwrap(await this.checkThisMachine())
+
     const flags = typed.flags as ServiceFlags
     const hasRoot = flags.root !== undefined || (this.hasConfig() && storesFiles((await this.fileSettings()).backup))
     const refusal = (folder: string, root: string | undefined): Promise<string | undefined> => {
       if (this.initialText !== undefined || !this.hasConfig()) this.startConfig(root, 'files')
+
       // The name is asked separately, and a taken one must not count against the folders.
       const trial = {...flags, root, name: 'new-service'}
       return this.refusal(this.serviceAddition(this.newService(folder, trial), trial), typed.flags)
@@ -103,6 +105,7 @@ export abstract class AddServiceCommand extends AddCommand {
   protected async prepareConfig({root, 'dry-run': dryRun}: ServiceFlags & {'dry-run': boolean}): Promise<void> {
     const {environment, programs, prompt} = this
     if (this.container === undefined) this.unwrap(await this.checkThisMachine())
+
     const hasConfig = this.hasConfig()
     if (root === undefined && !(hasConfig && storesFiles((await this.fileSettings()).backup))) {
       const line = homelab`${this.commandWords} ${this.argv} --root ~/backups`
@@ -112,6 +115,7 @@ export abstract class AddServiceCommand extends AddCommand {
     }
 
     if (hasConfig) return
+
     const choice = {root: localPath(root!, environment), storesFiles: true, uid: environment.uid}
     this.startConfig(root, await chooseBackend(this, {...choice, isAsked: prompt.possible && !dryRun}, programs))
   }
@@ -128,6 +132,7 @@ export abstract class AddServiceCommand extends AddCommand {
     if (!sshAddress.safeParse(host).success) {
       this.fail('usage', `--host: invalid value "${host}"`, {hint: 'Use an SSH address such as root@nas'})
     }
+
     if (!typed.startsWith('/')) this.fail('usage', `a path on ${host} must be absolute, but ${typed} is not`)
     return path.posix.resolve(typed)
   }
@@ -181,10 +186,12 @@ export abstract class AddServiceCommand extends AddCommand {
 
       warnings.push(...(yield* checkReadable(folder, service.host, programs)))
       if (service.host !== undefined) yield* await checkTar(programs, service.host)
+
       yield* drivers.source(service).check()
       // If the autopilot runs in its own container, the backup folder is there too, and cannot be checked from this
       // machine.
       if (isDeployed) return ok(`${folder} is readable`)
+
       const target = primaryTarget(settings, service)
       warnings.push(...(yield* checkDestination(autopilot, target.destination, {services: [service]})))
       const address = yield* (yield* drivers.destination(target)).describe()

@@ -125,6 +125,7 @@ export function kindQuestions(
     for (const setting of settingsOf(kind)) {
       const {defaultValue = NONE, flag, isRequired, label, schema} = setting
       if (schema === undefined || !(isRequired || (given === undefined && asksOptional(kind, setting)))) continue
+
       questions.push({
         ...typedAnswer,
         key: `--${flag}`,
@@ -157,10 +158,13 @@ export function readSettings(kind: Kind, kinds: readonly Kind[], flags: Fields, 
   for (const {flag, isRequired, key, label, schema} of own) {
     const given = flags[flag] as boolean | string | undefined
     if (schema === undefined || (given === undefined && !isRequired)) continue
+
     const hint = `--${flag}: ${label}`
     if (given === undefined) return fail('usage', `the type ${kind.type} needs --${flag}`, {hint})
+
     const value = parseValue(schema, key.endsWith('_file') ? path.resolve(cwd, String(given)) : given)
     if (value === undefined) return fail('usage', `--${flag}: invalid value "${given}"`, {hint})
+
     values[key] = value
   }
 

@@ -67,6 +67,7 @@ export class DeployedAccess extends Service {
             `the datacenter's token policy makes the autopilot's API token expire on ${formatDate(expiresAt)}`,
           )
         }
+
         return secret
       })
   }
@@ -88,6 +89,7 @@ export class DeployedAccess extends Service {
       for (const [role, names] of ownRoles) {
         if (!roles.has(role)) yield* ensureEntry(pve, ROLE, role, {privs: names.join(',')}, options)
       }
+
       for (const pool of POOLS) {
         if (wanted.has(`/pool/${pool}`)) yield* ensureEntry(pve, POOL, pool, {comment: COMMENT}, options)
       }
@@ -96,14 +98,18 @@ export class DeployedAccess extends Service {
       for (const entry of desired) {
         if (!current.some((other) => isSame(entry, other) && other.propagates)) yield* grants.change(entry, false)
       }
+
       // If someone turned privilege separation off, the token would have the privileges of all autopilots.
       if (tokens.has(token)) yield* changeEntry(pve, TOKEN, token, {privsep: '1'}, options)
+
       for (const entry of current) if (!desired.some((other) => isSame(entry, other))) yield* grants.change(entry, true)
+
       for (const [role, names] of ownRoles) {
         if ((roles.get(role) ?? names).join() !== names.join()) {
           yield* changeEntry(pve, ROLE, role, {privs: names.join(',')}, options)
         }
       }
+
       return ok()
     }).andThen(() => this.removeUnused(options))
   }
@@ -145,6 +151,7 @@ export class DeployedAccess extends Service {
         for (const {path, role} of entries.filter((entry) => entry.subject === subject)) {
           acl.set(path, sorted([...(acl.get(path) ?? []), ...(roles.get(role) ?? [])]))
         }
+
         return acl
       }
 
@@ -161,6 +168,7 @@ export class DeployedAccess extends Service {
       for (const {id} of yield* grants.roles()) {
         if (OWN_ROLE.test(id) && !acl.some(({role}) => role === id)) yield* removeEntry(pve, ROLE, id, options)
       }
+
       for (const pool of POOLS.filter((name) => !acl.some(({path}) => path === `/pool/${name}`))) {
         // Proxmox VE refuses to delete a pool that still has guests. Leaving the pool is harmless, because its ACL
         // entries are gone.

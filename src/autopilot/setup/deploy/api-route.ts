@@ -37,6 +37,7 @@ export function findApiRoute(
     const candidates = yield* candidatesOf(pve, login)
     const answering: Candidate[] = []
     for (const candidate of candidates) if (yield* inside.reaches(candidate.url)) answering.push(candidate)
+
     const route = yield* chooseRoute(login, candidates, answering)
     if (route.trust.kind !== login.trust.kind) {
       warn?.(
@@ -87,8 +88,10 @@ function candidatesOf(pve: Pve, {endpoints, trust}: ApiRoute): ResultAsync<Candi
     }))
     for (const {ip, node, online} of members) {
       if (ip === undefined || isIP(ip) === 0) continue
+
       const url = nodeEndpoint(ip, known[0]?.url)
       if (url === undefined || endpoints.includes(url)) continue
+
       // Without its certificate, a node is listed but never comes first.
       const pem = online ? await pve.repository(NodeInfoRepository).servedCertificate(node).unwrapOr('') : ''
       const [certificate] = certificatesIn(pem)

@@ -47,6 +47,7 @@ export function planContainer(
       notSimulated('run the autopilot in a container', prose`To try it on this machine: ${homelab`autopilot serve`}`),
     )
   }
+
   const usual = {
     memory: GIB,
     'on-boot': true,
@@ -99,6 +100,7 @@ export function programFor(named: string | undefined, root: string, cwd: string)
   if (named === undefined && !root.startsWith('/$bunfs/')) {
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   }
+
   const file = named === undefined ? process.execPath : path.resolve(cwd, named)
   const start = Buffer.alloc(20)
   try {

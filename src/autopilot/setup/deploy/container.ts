@@ -58,6 +58,7 @@ export class DeployedContainer {
     }).andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return okAsync(Buffer.from(stdout).toString('utf8').trim())
       if (signal.aborted) return errAsync(failure('interrupted', `interrupted: ${what}`))
+
       const output = Buffer.from(stderr.length > 0 ? stderr : stdout)
       const last = output.toString('utf8').trim().split('\n').slice(-3).join('; ')
       return errAsync(

@@ -98,8 +98,10 @@ export class Deployment {
     const address = await parts.pve.service(AddressService).first(container, {family: 4})
     if (opened.isErr()) return err(opened.error)
     if (address.isErr()) return err(address.error)
+
     const needs = await readNeeds(parts.pve, settings, 'deployed-token')
     if (needs.isErr()) return err(needs.error)
+
     const [inside, ip] = [opened.value, address.value.address.address]
     const digest = digestOf(settings.file)
     const problems: string[] = []
@@ -158,6 +160,7 @@ export class Deployment {
     ])
     await resumeJobs(inside)
     if (done.isErr()) return err(done.error)
+
     const checked = await inside.run(
       'validate the config file',
       `${PROGRAM} autopilot validate --online --json || true`,
@@ -183,6 +186,7 @@ export class Deployment {
     const name = container.name ?? ''
     const opened = await this.open()
     if (opened.isErr()) return err(opened.error)
+
     const inside = opened.value
     const deletion = pve.service(DeleteService)
     const done = await this.carryOut([
@@ -240,6 +244,7 @@ export class Deployment {
           hint: 'Run the same command again to continue',
         })
       }
+
       options.onStep?.({text, fraction: index / steps.length})
       const done = await work()
       if (done.isErr()) return err(done.error)
@@ -343,6 +348,7 @@ async function certificateOf(inside: DeployedContainer): Promise<Pick<Deployed, 
 async function copyProgram(inside: DeployedContainer, file: string): Promise<Result<unknown, Failure>> {
   const hash = createHash('sha256')
   for await (const chunk of fs.createReadStream(file)) hash.update(chunk as Uint8Array)
+
   const sum = hash.digest('hex')
   return inside
     .programSum()

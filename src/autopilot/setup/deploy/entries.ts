@@ -40,6 +40,7 @@ export function removeEntry(pve: Pve, kind: EntryKind, id: string, options: Wait
   const entries = pve.service(EntryService)
   return safeTry(async function* () {
     if (!(yield* entries.list(kind, CLUSTER)).some((entry) => entry.id === id)) return ok()
+
     yield* (yield* entries.planDelete(kind, CLUSTER, id)).apply(options)
     return ok()
   })

@@ -46,6 +46,7 @@ export async function filesToDeploy(
   const files: DeployedFile[] = []
   const located = approved?.locate() ?? ok(file)
   if (located.isErr()) return err(located.error)
+
   const main = located.value
   const folder = path.dirname(main)
   const reading = {file, env: environment.env, home: environment.home, uid: environment.uid, signal}
@@ -58,6 +59,7 @@ export async function filesToDeploy(
         hint: 'Rename the file',
       })
     }
+
     const isSettings = configFile === main || /^services\.d\/[^.].*\.ya?ml$/.test(name)
     if (!isSettings) {
       if (logins.some((login) => isWithin(withSlashes(realPath(configFile)), login))) {
@@ -65,6 +67,7 @@ export async function filesToDeploy(
           hint: 'A symbolic link in services.d or plugins.d leads into the config folder. Replace the link with its file',
         })
       }
+
       // Windows has neither user IDs nor an executable bit.
       const isProgram =
         environment.uid === undefined ? name.startsWith('plugins.d/') : (fs.statSync(configFile).mode & 0o100) !== 0
@@ -77,6 +80,7 @@ export async function filesToDeploy(
     const documents = parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
     // This comes first, so that the password of the user's own login is not among the secrets below.
     if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
+
     for (const {pair, base, kind} of documents.flatMap((document) => sources(document))) {
       const value = (pair.value as {toJSON(): string[] | string}).toJSON()
       const source = sourceOf(
@@ -90,6 +94,7 @@ export async function filesToDeploy(
               Buffer.from(`${secret.reveal()}\n`),
             )
       if (content.isErr()) return err(content.error)
+
       const target = `secrets/autopilot/${files.length}-${base}`
       files.push({path: target, content: content.value})
       ;(pair.key as {value: string}).value = `${base}_file`

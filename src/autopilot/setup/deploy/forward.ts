@@ -50,6 +50,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
   const {command, record, typed} = forwarding
   const refusal = checkForwardable(forwarding)
   if (refusal.isErr()) return err(refusal.error)
+
   command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
   if (digestOf(record.file) !== record.digest) {
     await command.warning(
@@ -59,6 +60,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
 
   // Make a redirected output file private, because the recovery kit contains passwords.
   if (typed.id === 'autopilot:recovery-kit') (await import('../../restore/kit/kit.js')).protectOutput()
+
   const ended = await findContainer(forwarding).andThen((place) => run(forwarding, place))
   if (ended.isOk()) return ended
   if (command.signal.aborted) {
@@ -66,6 +68,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
       hint: prose`To see which steps have finished: ${homelab`autopilot runs`}`,
     })
   }
+
   const {hint, message} = ended.error
   const fallback = 'If the container no longer exists, add --local to run the command on this machine'
   return err({
@@ -90,6 +93,7 @@ function checkForwardable({record: {file, name}, typed}: Forwarding): Result<voi
 
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
+
   const containerCommand = homelab`proxmox lxc exec ${name} -- env HOME=/root ${PROGRAM} ${remoteArguments(typed)}`
   // For `recovery-kit`, suggest redirecting the output instead of using `--local`. A kit made from this machine's data
   // could be out of date.
@@ -152,6 +156,7 @@ function run(
 
   async function* signals(): AsyncGenerator<Uint8Array> {
     if (!signal.aborted) await once(signal, 'abort')
+
     yield Buffer.from(interruption.stopped === 'terminated' ? 'TERM\n' : 'INT\n')
   }
 

@@ -48,6 +48,7 @@ export function deployedContainer(pve: Pve, name: string): ResultAsync<Guest | u
 
     const other = yield* findContainer(pve, name)
     if (other === undefined) return ok(undefined)
+
     yield* checkNotShared(pve, other)
     const pending = yield* pendingNote(pve, name)
     const notes = pending === undefined ? '' : (yield* pve.repository(GuestRepository).config(other))['description']
@@ -192,6 +193,7 @@ function checkNotShared(
     const acl = yield* pve.repository(GrantRepository).list()
     const foreign = acl.filter((entry) => isOnGuest(entry) && !isOurs(entry) && !HARMLESS_ROLES.has(entry.role))
     if (foreign.length === 0) return ok()
+
     const label = guestLabel({type: 'lxc', vmid, ...defined({name})})
     const holders = shortList(foreign.map(({path, subject}) => `${subject} on ${path}`))
     return fail(

@@ -101,6 +101,7 @@ export class DeployedKey {
     const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]
     const left = await this.removeFrom(unneeded, members)
     for (const {warning} of left) options.onWarning?.(warning)
+
     const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
     // Record which hosts get the SSH key before installing it. The key can then be revoked everywhere, even if the
     // deployment is interrupted.
@@ -124,6 +125,7 @@ export class DeployedKey {
   async revoke(): Promise<Result<readonly Prose[], Failure>> {
     const recorded = this.recorded()
     if (recorded.isErr()) return err(recorded.error)
+
     const members = await this.members()
     const {hosts, sftpHosts} = namedHosts(this.settings)
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
@@ -226,6 +228,7 @@ export class DeployedKey {
   private async routeTo(host: ReachedHost): Promise<SshTarget> {
     const {context, pve, runtime} = this.parts
     if (host.node === undefined) return host.target
+
     const [current] = await this.nodeHosts([host.node])
     if (current === undefined || !isSameHost(current, host)) return host.target
     return new NodeRoutes(runtime, pve, context.ssh).target(host.node).unwrapOr(host.target)

@@ -151,10 +151,12 @@ export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): A
 
 function clusterUses({clusterExport, guests, hasSystemFiles, monitoring, services}: AutopilotSettings): Use[] {
   if (!monitoring.cluster) return []
+
   const uses: Use[] = [{purpose: 'monitoring', grants: AUDIT}]
   if (guests !== undefined || services.some((service) => service.backup && isInCluster(service))) {
     uses.push({purpose: 'finding guests without backups', grants: [['/vms', 'VM.Audit']]})
   }
+
   if (clusterExport === undefined) return uses
   return [
     ...uses,
@@ -167,6 +169,7 @@ function guestUses(settings: AutopilotSettings, services: readonly ServiceSettin
   return services.flatMap((service) => {
     const guest = facts.guests.get(service.name)
     if (guest === undefined) return []
+
     const owner = {service: service.name, guest: {type: guestSelector(service)[0], vmid: guest.vmid}}
     return serviceUses(settings, service, `/vms/${guest.vmid}`, guest, facts).map((use) => ({...use, ...owner}))
   })
@@ -212,12 +215,14 @@ function serviceUses(
   if (deployAllows(settings, 'start_stop', service)) {
     uses.push({purpose: 'start and stop', grants: [[own, 'VM.PowerMgmt']]})
   }
+
   // Updates with a snapshot need power privileges, because a rollback stops and starts the guest.
   if (update?.snapshot === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt', 'VM.Snapshot']]})
   if (update?.restart === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt']]})
   if (update !== undefined && update.host === undefined && update.strategy !== 'plugin') {
     uses.push({purpose: 'updates', grants: [[own, ...agent]], usesNodes: isContainer})
   }
+
   if (!backup) return uses
 
   uses.push(
@@ -235,6 +240,7 @@ function serviceUses(
       grants: [[`/pool/${RESTORE_POOL}`, ...NEW_GUEST, ...eject], ...resources],
     })
   }
+
   if (deployAllows(settings, 'restore_in_place', service)) {
     const overwrite = ['VM.PowerMgmt', ...(isContainer ? OVERWRITE_CONTAINER : [])]
     restores.push({purpose: 'restores in place', grants: [[own, ...overwrite, ...eject], ...resources]})
@@ -280,11 +286,14 @@ function resourceGrants(
     if (/^virtiofs\d+$/.test(key)) {
       return [[`/mapping/dir/${parsePropertyString(text, {defaultKey: 'dirid'}).get('dirid')}`, 'Mapping.Use']]
     }
+
     if (!/^(?:net|usb|hostpci)\d+$/.test(key)) return []
+
     const properties = parsePropertyString(text)
     const [bridge, mapping, tag, trunks] = ['bridge', 'mapping', 'tag', 'trunks'].map((name) => properties.get(name))
     if (mapping !== undefined) return [[`/mapping/${key.startsWith('usb') ? 'usb' : 'pci'}/${mapping}`, 'Mapping.Use']]
     if (bridge === undefined) return []
+
     const path = `/sdn/zones/${zones.get(bridge) ?? 'localnetwork'}/${bridge}`
     const use = [tag === undefined || trunks !== undefined ? path : `${path}/${tag}`, 'SDN.Use'] as const
     // If the bridge is a VNet in an SDN zone, also require the SDN.Audit privilege. Without it, the autopilot cannot

@@ -52,6 +52,7 @@ export function readNeeds(
       // Drop them only when another guest reuses the VMID.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)
+
       // The fallback storage takes over as soon as the guest's job is disabled.
       const withoutJob = settings.backup.fallbackStorage === undefined ? [] : await storagesOf(service)
       const backupStorages = [...new Set([...(await storagesOf(service, guest)), ...withoutJob])]

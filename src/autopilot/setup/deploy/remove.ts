@@ -44,6 +44,7 @@ export async function removeDeployment(
   const access = parts.pve.service(DeployedAccess)
   const isReplaced = found.isErr() && NOT_OURS.has(found.error.kind) && (await command.unwrap(isGone(parts.pve, name)))
   if (isReplaced) await command.warning(`${found.error.message}; that container will not be deleted`)
+
   const container = isReplaced ? undefined : command.unwrap(found)
   const isKnown = record?.name === name || key.listedHosts.length > 0 || (await command.unwrap(access.isGranted(name)))
   if (container === undefined && !isKnown) {
@@ -64,13 +65,16 @@ export async function removeDeployment(
     const problems = await revokeKey()
     await command.unwrap(access.forget(name, parts.options))
     if (record?.name === name) command.unwrap(forgetDeployment(parts.environment, record))
+
     const text = `${name} no longer exists; commands now run on this machine`
     return command.present({name, removed: false, problems}, {text})
   }
 
   const deployment = new Deployment(parts, settings, container)
   if (!flags['delete-backups']) command.unwrap(await deployment.checkBackups())
+
   for (const step of steps) command.note(step)
+
   await confirm(command, `Delete ${guestLabel(container)}?`, flags)
   command.progress.start(`remove ${name}`)
   const state = await command.unwrap(deployment.remove())

@@ -46,7 +46,9 @@ export function waitForJobs(
         `cannot read the state database in ${guestLabel(container)} to check for running jobs; continuing, which may interrupt a job`,
       )
     }
+
     if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)
+
     running = listed.value.split('\n').join(', ')
     onStep?.({text: `wait for ${running}`})
     return undefined

@@ -30,12 +30,14 @@ export function shareSigningKey(
     const own = fs.existsSync(local) ? fs.readFileSync(local, 'utf8').trim() : undefined
     if (deployed === '') {
       if (own !== undefined && !KEY.test(own)) return damaged(local)
+
       SigningKey.read(local, true)
       return ok(undefined)
     }
 
     if (!KEY.test(deployed)) return damaged(`${remote} in ${container}`)
     if (own === deployed) return ok(undefined)
+
     fs.mkdirSync(path.dirname(local), {recursive: true, mode: 0o700})
     if (own !== undefined) {
       const former = `${local}.${environment.unique()}.old`

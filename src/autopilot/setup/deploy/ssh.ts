@@ -123,7 +123,9 @@ export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undef
     }
 
     for (const host of needs.sftpHosts) hosts.push({...reachedHost(host), access: 'sftp'})
+
     for (const host of needs.hosts) hosts.push({...reachedHost(host), access: 'shell'})
+
     const nodeNames = [...members.flatMap(({ip, node}) => [node, ip ?? node]), ...Object.values(ssh?.hosts ?? {})]
     return ok({hosts, nodeNames, problems})
   })
@@ -132,6 +134,7 @@ export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undef
 /** Describes everything that the autopilot's SSH key may do, for the deployment plan. */
 export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts, nodeNames}: SshGrants): string[] {
   if (hosts.length === 0) return ['the container needs no SSH access']
+
   const on = (access: GrantedHost['access']): string[] =>
     hosts.filter((host) => host.access === access).map(({label}) => label)
   const from = ["the container's address (or its subnet, if it uses DHCP)", ...(settings.deploy?.ssh_from ?? [])]

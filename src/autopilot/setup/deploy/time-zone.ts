@@ -52,8 +52,10 @@ export function planTimeZone(
 ): ResultAsync<ZonePlan, Failure> {
   return safeTry(async function* () {
     if (hasTimeZone) return ok<ZonePlan>({})
+
     const localZone = currentName(timeZone)
     if (existing === undefined && ACCEPTED.test(localZone)) return ok({timezone: localZone})
+
     const containerZone = existing === undefined ? 'UTC' : yield* zoneOf(pve, existing)
     if (currentName(containerZone) === localZone) return ok({})
     return ok({
@@ -73,6 +75,7 @@ function zoneOf(pve: Pve, container: Guest): ResultAsync<string, Failure> {
 
 function currentName(zone: string): string {
   if (!isTimeZone(zone)) return zone
+
   const {timeZone} = new Intl.DateTimeFormat('en-US', {timeZone: zone}).resolvedOptions()
   return RENAMED[timeZone] ?? timeZone
 }

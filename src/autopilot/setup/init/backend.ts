@@ -51,6 +51,7 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
       `the backups that are already in ${root} can be restored only with the setting "backend: ${existing}"`,
     )
   }
+
   if (wanted === 'files') return wanted
   if ((await isInstalled('restic', programs)) || (await offerRestic(command, choice, programs))) return 'restic'
 
@@ -61,6 +62,7 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
   } else if (choice.storesFiles) {
     await command.warning(WITHOUT_RESTIC)
   }
+
   return wanted ?? 'files'
 }
 
@@ -68,6 +70,7 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
 async function offerRestic(command: BaseCommand, choice: BackendChoice, programs: Programs): Promise<boolean> {
   const isRequested = choice['install-restic'] === true
   if (!isRequested && !choice.isAsked) return false
+
   const line = await installCommand(programs, choice.uid)
   if (line === undefined) {
     await command.warning('cannot install restic: no known package manager. To download it: https://restic.net')
@@ -76,6 +79,7 @@ async function offerRestic(command: BaseCommand, choice: BackendChoice, programs
 
   const question = `With restic, backups of files store only changes. Install it (${line})?`
   if (!isRequested && !(await command.unwrap(command.prompt.confirm(question, '--install-restic', true)))) return false
+
   // No progress display, because sudo may ask for a password on the terminal.
   command.note('installing restic')
   const installed = await programs.run({command: '/bin/sh', args: ['-c', line]})
@@ -91,6 +95,7 @@ async function isInstalled(program: string, programs: Programs): Promise<boolean
 async function installCommand(programs: Programs, uid: number | undefined): Promise<string | undefined> {
   for (const {commands, manager} of INSTALLERS) {
     if (!(await isInstalled(manager, programs))) continue
+
     const prefix = uid === 0 || manager === 'brew' ? '' : 'sudo '
     return commands.map((command) => prefix + command).join('; ')
   }

@@ -40,6 +40,7 @@ export function createTopic(flags: AnswerFlags, environment: AppEnvironment): Re
  */
 export function mailChannels(flags: AnswerFlags, password: string | undefined, environment: AppEnvironment): Fields[] {
   if (flags.notify !== 'mail') return []
+
   const {'mail-password-file': file, 'mail-server': server = '', 'mail-to': to = ''} = flags
   const user = flags['mail-user'] ?? to
   const [host, port] = server.split(':')
@@ -74,9 +75,11 @@ interface Passwords {
  */
 export function copiesOf(flags: AnswerFlags, passwords: Passwords): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
+
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
   return parseDestination(flags['copy-to'], passwords.environment).map(({address, key}) => {
     if (key === 'storage') return [{name: address, storage: address, ...options}]
+
     const name = key === 'root' ? 'disk' : 'elsewhere'
     if (key === 'root' && !flags.encrypt) return [{name, root: address, ...options}]
     return [{name, repository: address, ...passwordSetting('autopilot-copies', address, passwords), ...options}]
@@ -86,6 +89,7 @@ export function copiesOf(flags: AnswerFlags, passwords: Passwords): Result<Field
 /** Returns the password setting for the backups in `root`; undefined if they are not encrypted. */
 export function rootPassword(root: string | undefined, flags: AnswerFlags, passwords: Passwords): Fields | undefined {
   if (root === undefined) return undefined
+
   const earlier = repositoryEntry(root, passwords.replaced ?? '') ?? {}
   const wasEncrypted = Object.keys(earlier).some((key) => key.startsWith('repository_password'))
   return flags.encrypt || wasEncrypted ? passwordSetting('autopilot-backups', root, passwords) : undefined
@@ -99,6 +103,7 @@ function passwordSetting(name: string, address: string, {environment, isSaved, r
   const earlier = repositoryEntry(address, replaced ?? '') ?? {}
   const reference = Object.entries(earlier).find(([key]) => key.startsWith('repository_password_'))
   if (reference !== undefined) return Object.fromEntries([reference]) as Fields
+
   const plain = earlier['repository_password']
   const password = typeof plain === 'string' ? plain : new PendingPassword(address, environment).value.reveal()
   return isSaved ? {repository_password_file: keepSecret(name, password, environment)} : {repository_password: password}

@@ -25,6 +25,7 @@ export function scheduleText(
   const own = `every night at ${ownSchedule}`
   const jobs = compact(draft?.services.map(({job}) => job) ?? [])
   if (jobs.length === 0) return own
+
   const byJobs = new Set(jobs.map(({id, schedule}) => `job ${id} ${whenText(schedule)}`))
   return [...byJobs, ...(total > jobs.length ? [`everything else ${own}`] : [])].join(', ')
 }
@@ -50,6 +51,7 @@ export function jobLines({coverage, services}: AutopilotDraft): string[] {
 export function missedGuestLines({coverage, services, storage}: AutopilotDraft): Prose[] {
   const missed = services.filter((service) => needsOwnBackup(service))
   if (coverage === undefined || missed.length === 0) return []
+
   const plan =
     storage === undefined
       ? prose`The autopilot will report that as a problem. To see the fix: ${homelab`proxmox backup audit`}`

@@ -32,7 +32,9 @@ export async function offerStorages(
 ): Promise<string[]> {
   const {backup, file, login} = autopilot.settings
   if (declaredStorages(backup).length === 0) return []
+
   for (const text of await clusterDifferences(autopilot)) await command.warning(text)
+
   const definitions = await command.unwrap(ClusterReads.of(await command.unwrap(autopilot.cluster())).definitions())
   const names = new Set(definitions.map(({storage}) => storage))
   const missing: string[] = []
@@ -46,6 +48,7 @@ export async function offerStorages(
         prose`no storage is added from ${file}, which is not approved; to approve it: ${homelab`config trust ${file}`}`,
       )
     }
+
     if (isTrusted && mayAsk && command.prompt.possible) {
       command.note(problem)
       if (await command.unwrap(command.prompt.confirm(`Add it as storage ${request.storage}?`, '--yes', true))) {
@@ -61,6 +64,7 @@ export async function offerStorages(
     } else {
       command.note(`if ${path} is below its mount point, pass that mount point to --is-mountpoint`)
     }
+
     if (login !== undefined) command.note(`run that command in the context of the cluster that ${file} connects to`)
   }
 
@@ -71,6 +75,7 @@ function requestFor({type, values}: DeclaredStorage, usedNames: ReadonlySet<stri
   const base = type === 'pbs' ? 'pbs' : 'backups'
   let storage = base
   for (let number = 2; usedNames.has(storage); number++) storage = `${base}-${number}`
+
   // Without is_mountpoint, Proxmox VE writes to the system disk while the share is not mounted.
   const defaults = type === 'pbs' ? {username: 'root@pam'} : {is_mountpoint: 'yes'}
   return {storage, type, values: {...defaults, ...values, content: 'backup'}}
@@ -100,6 +105,7 @@ async function addStorage(command: BaseCommand, autopilot: Autopilot, request: N
 
 async function withFingerprint(command: BaseCommand, values: StorageValues): Promise<StorageValues> {
   if ('fingerprint' in values) return values
+
   command.note(
     prose`to see the fingerprint, run on the backup server: ${runOn('host')`proxmox-backup-manager cert info`}`,
   )
@@ -117,6 +123,7 @@ async function withMount(command: BaseCommand, values: StorageValues): Promise<S
   if (mountPoint === '' || !`${path}/`.startsWith(`${mountPoint}/`)) {
     command.fail('usage', `the mount point must be ${path} or one of its parent folders, other than /`)
   }
+
   return {...values, ...defined({nodes}), is_mountpoint: mountPoint}
 }
 

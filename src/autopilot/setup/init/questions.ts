@@ -150,6 +150,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
   const missed = draftOf(cluster, best, []).services.filter((service) => needsOwnBackup(service))
   const guests = cluster.guests.filter((guest) => missed.some(({vmid}) => vmid === guest.vmid) && !isExcluded(guest))
   if (coverage !== undefined && guests.length === 0) return []
+
   const backsUp = (answers: Answers): boolean => (answers['--jobs-only'] ?? []).length === 0
   const hasChoice = guests.length > (coverage === undefined ? 0 : 1)
   return [

@@ -41,6 +41,7 @@ export async function refreshFile(
   const isValid = async (text: string): Promise<boolean> => (await init.load({file, text})).isOk()
   let declared = before
   for (const {entry, section} of declarationsOf(hosted)) declared = withServices(declared, [inline(entry)], section)
+
   const {added, gone, needed, text} = await refreshText(declared, changes, newOnHosts(settings, hosted), isValid)
   for (const name of needed) {
     await command.warning(

@@ -20,6 +20,7 @@ export async function reportRisks(
   const {command} = init
   await reportGuests(command, draft?.services ?? [], draft?.storage)
   if (draft?.storage !== undefined) await warnIfNoSpace(init, draft.storage, except)
+
   await reportUncovered(command, await uncoveredData(services, init.programs()))
 }
 

@@ -98,7 +98,9 @@ async function withDatabases(
 
     const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
     if (found.note !== undefined) command.note(`${service?.name ?? found.name}: ${found.note}`)
+
     for (const line of databaseLines(service?.name ?? found.name, plans)) command.note(line)
+
     completed.push(isPaused ? {...found, consistency: 'pause'} : found)
   }
 

@@ -66,6 +66,7 @@ export async function askStartPlan(
   if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk()) {
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
   }
+
   daemons.push({value: '', text: 'Not yet', details: 'nothing runs on schedule until you start the autopilot'})
   const answers = await askQuestions(
     [
@@ -162,6 +163,7 @@ async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
   }
 
   if (failed.length === 0) return proof(backupOutcome(autopilot, done), true)
+
   const count = targets.length === 1 ? 'the copy failed' : `${failed.length} of ${targets.length} copies failed`
   return proof(prose`${count}, see above. To try again: ${homelab`autopilot backup copy`}`, false)
 }
@@ -173,9 +175,11 @@ async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
 function backupOutcome(autopilot: Autopilot, done: ReadonlySet<string>): string {
   const statuses = serviceStatus(autopilot, autopilot.timing.now()).filter(({name}) => done.has(name))
   if (statuses.length === 0) return 'see the result above'
+
   const namesOf = (some: typeof statuses): string => some.map(({name}) => name).join(', ')
   const warned = statuses.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)
   if (warned.length > 0) return `done, with warnings for ${namesOf(warned)}; see above`
+
   const unverified = statuses.filter(
     (status) => backupVerdict(status) !== 'ok' || status.copies?.some((copy) => copyVerdict(status, copy) !== 'ok'),
   )
@@ -184,6 +188,7 @@ function backupOutcome(autopilot: Autopilot, done: ReadonlySet<string>): string 
 
 async function deploy(setup: Setup): Promise<Proof> {
   if ((await runStep(setup, 'deploy')) !== 0) return notRunning(prose`To try again: ${homelab`autopilot deploy`}`)
+
   const isOk = (await runStep(setup, 'dashboard')) === 0
   const newLinkHint = prose`For a new link: ${homelab`autopilot dashboard`}`
   const link = isOk ? prose`the login link is above. ${newLinkHint}` : newLinkHint
@@ -206,6 +211,7 @@ async function install(setup: Setup): Promise<Proof> {
   if (exitCode !== 0 && exitCode !== EXIT_CODES.partial) {
     return notRunning(prose`To try again: ${homelab`autopilot install --start`}`)
   }
+
   command.progress.start('wait for the daemon')
   const {runtime, signal} = command
   const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {
@@ -217,6 +223,7 @@ async function install(setup: Setup): Promise<Proof> {
   })
   command.progress.stop()
   if (address === undefined) return notRunning(prose`The service did not start. To see why: ${homelab`autopilot logs`}`)
+
   // Without systemd lingering (`loginctl enable-linger`), the daemon stops at logout. `autopilot install --start` then
   // prints the fix and exits with a nonzero code.
   const survivesLogout = exitCode === 0

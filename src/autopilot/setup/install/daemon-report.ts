@@ -28,6 +28,7 @@ export async function reportDaemon(
  */
 async function unrecordedDeployment(autopilot: Autopilot): Promise<Prose | undefined> {
   if (!autopilot.settings.monitoring.cluster) return undefined
+
   const listed = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources('vm'))
   const guests = listed.isOk() ? listed.value.guests : []
   const found = guests.find(

@@ -89,6 +89,7 @@ export function removeUnit(programs: Programs, environment: AppEnvironment): Res
   return safeTry(async function* () {
     const isManaged = await hasSystemd(programs)
     if (isManaged) yield* await control(`disable --now ${NAME}`)
+
     for (const version of [file, `${file}.old`]) fs.rmSync(version, {force: true})
     if (isManaged) yield* await control('daemon-reload')
     return ok()
@@ -102,6 +103,7 @@ export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'un
   fs.mkdirSync(path.dirname(file), {recursive: true})
   const isChanged = fs.existsSync(file) && fs.readFileSync(file, 'utf8') !== text
   if (isChanged) fs.renameSync(file, `${file}.old`)
+
   replaceFile(file, text, unique())
   return isChanged ? `${file}.old` : undefined
 }
@@ -125,11 +127,13 @@ export async function startUnit(
   }
 
   if (!next.includes(LINGER)) return ok(undefined)
+
   const enabled = await programs.run({command: 'loginctl', args: ['enable-linger']})
   // Ask systemd whether lingering is on, instead of trusting the exit code of `enable-linger`. That command can fail
   // although lingering was already on.
   const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
   if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
+
   const reason = enabled.isErr() ? enabled.error.message : 'loginctl reports that lingering is off'
   const fix = local`sudo loginctl enable-linger ${env['USER'] ?? String(uid)}`
   return ok(

@@ -17,11 +17,13 @@ export function serviceToDelete({name, service}: Entry, isDeployed: boolean): Re
       hint: prose`Omit --delete-backups, and use ${homelab`proxmox backup delete`}`,
     })
   }
+
   if (isDeployed) {
     return fail('not-supported', 'cannot delete the backups of a deployed autopilot', {
       hint: 'Omit --delete-backups, or add --local to delete those that this machine can reach',
     })
   }
+
   return ok({...removedService(name), ...defined({storedAs: service.storedAs})})
 }
 
@@ -33,9 +35,11 @@ export function finishDeletion({catalog}: Autopilot, name: string, done: readonl
   if (done.some(({obstacle}) => obstacle !== undefined)) {
     return [prose`To try again: ${homelab`autopilot remove ${name} --delete-backups`}`]
   }
+
   if (catalog.hasReplicas(name)) {
     return ['More backups may remain on a disk that you swapped, or at a destination that you removed.']
   }
+
   catalog.forgetService(name)
   return done.length === 0 ? [`Found no backups of ${name} that this autopilot has made.`] : []
 }

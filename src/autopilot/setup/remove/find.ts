@@ -60,8 +60,10 @@ export async function findEntry(
   }
 
   if (matches[0] !== undefined) return ok(matches[0])
+
   const service = SERVICE_KINDS.includes(kind ?? 'service') ? await findRemoved(autopilot, typed) : undefined
   if (service !== undefined) return ok({kinds: SERVICE_KINDS, name: typed, service})
+
   const names = entries.map(({name}) => name)
   return fail('not-found', `"${typed}" not found in ${autopilot.settings.file}`, {
     hint: didYouMean(typed, names) || `You can remove: ${names.join(', ') || 'nothing'}`,

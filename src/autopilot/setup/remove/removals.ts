@@ -76,6 +76,7 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
       // The findings stay, hidden, so that their holds apply again if the service comes back.
       autopilot.part(Outbox).dismissAll((subject) => serviceInName(subject.name)?.split('@')[0] === name)
       for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
+
       state.messages.unmute(name)
       endStop(state, name)
       if (isCovered) forgetDeletedGuest(autopilot, name)
@@ -127,6 +128,7 @@ export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, env
       autopilot.part(Outbox).dismissAll((subject) => subject.name.endsWith(`@${name}`))
       const findings = catalog.findings().filter(({destination}) => destination === name)
       for (const finding of findings) autopilot.part(Outbox).dismiss(subjectOf(finding))
+
       state.closeRemoved(`*@${name}`)
     },
   }

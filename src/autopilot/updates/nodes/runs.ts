@@ -106,10 +106,12 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
     const {state} = this.autopilot
     const locked = state.lock('', ALL_NODES)
     if (locked.isErr()) return locked
+
     state.unlock('', ALL_NODES)
     const names = nodes.map((node) => upgradeTarget(node).name)
     const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.phase !== 'check')
     if (interrupted?.result?.phase === undefined) return ok(undefined)
+
     const {phase} = interrupted.result
     const nodeName = interrupted.service.slice(PREFIX.length)
     return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
@@ -144,6 +146,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
     const {state} = this.autopilot
     const locked = state.lock(run, ALL_NODES)
     if (locked.isErr()) return {run, results: [{target: ALL_NODES, ok: false, error: locked.error}]}
+
     const done = await super.executeRun(run, targets, {...options, parallel: 1})
     state.unlock(run, ALL_NODES)
     return done
@@ -170,10 +173,12 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
       const untouched = progress.phase === 'check' && !state.steps(run, this.kind).some((step) => hasChanged(step))
       return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
     }
+
     if (progress.phase === 'check') {
       reportPhase('check for updates')
       const updates = await nodes.available(node)
       if (updates.isErr()) return stop(updates.error)
+
       const warnings = skippedUpdateWarnings(updates.value)
       progress = {...progress, updates: updates.value.filter((update) => isInstallable(update)), warnings}
     }
@@ -181,14 +186,17 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
     let requested = false
     for (let waiting = timing.now(); ;) {
       if (signal.aborted) return fail('interrupted', 'interrupted')
+
       const view = await nodes.inspect(node, progress.phase === 'check' && !progress.rules.withoutBackups)
       const next = nextUpgradeStep(progress, view, requested)
       if (next.isErr()) return stop(next.error)
+
       const step = next.value
       if ('waitFor' in step) {
         reportPhase(`wait for ${step.waitFor}`)
         const timedOut = timeoutFailure(step, timing.now() - waiting, progress.phase)
         if (timedOut !== undefined) return stop(timedOut)
+
         await timing.sleep(POLL_MS, signal)
         continue
       }
@@ -201,6 +209,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
           done = await nodes.drain(node, progress.rules)
           if (done.isOk()) enter({phase: 'install'}, 'drained')
+
           break
         }
 
@@ -222,6 +231,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           } else if (newlyInstalled.length > 0) {
             enter(change, `installed only ${counted(newlyInstalled.length, 'update')}`)
           }
+
           done = applied.map(() => undefined)
           break
         }
@@ -254,6 +264,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           ...(warnings.length > 0 && {warnings}),
         })
       }
+
       waiting = timing.now()
     }
   }
@@ -276,6 +287,7 @@ function timeoutFailure(
   phase: UpgradePhase,
 ): Failure | undefined {
   if (waitedMs < (phase === 'check' && problem === undefined ? MAX_TASKS_MS : MAX_WAIT_MS)) return undefined
+
   const message = `timed out after ${formatDuration(waitedMs / 1000)} waiting for ${waitFor}`
   return failure('refused', problem === undefined ? message : `${message}: ${problem.message}`, {
     ...(problem?.hint !== undefined && {hint: problem.hint}),

@@ -97,16 +97,22 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   async plan(node: string, rules: UpgradeRules): Promise<Result<NodeUpgradePlan, Failure>> {
     const cluster = await this.clusterView()
     if (cluster.isErr()) return err(cluster.error)
+
     const risk = quorumRisk(node, cluster.value, rules)
     if (risk !== undefined) return err(risk)
+
     const activity = await this.activity(node, !rules.withoutBackups)
     if (activity.isErr()) return err(activity.error)
+
     const backupFailure = missingBackupFailure(node, activity.value.unsaved)
     if (backupFailure !== undefined) return err(backupFailure)
+
     const system = await this.system(node)
     if (system.isErr()) return err(system.error)
+
     const updates = await this.available(node, true)
     if (updates.isErr()) return err(updates.error)
+
     const drain = await this.drainPlan(node, rules)
     if (drain.isOk() && !drain.value.preview.possible && !drain.value.preview.maintenance) {
       const obstacle = await new MaintenanceMode(this.pve, this.runAsRoot).obstacle(node)
@@ -136,6 +142,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   /** Reads a node's boot ID and reboot status over SSH, and checks that the connection reaches the right node. */
   async system(node: string): Promise<Result<SystemView, Failure>> {
     if (this.pve.simulatesHosts) return err(notSimulated('upgrade nodes'))
+
     const text = await this.execute(
       node,
       `uname -n && cat ${BOOT_ID} || exit 1\n(${PACKAGES['dist-upgrade'].needsRestart}) && echo restart || :`,
@@ -198,6 +205,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       .asyncAndThen((planned) => planned.apply(waitOptions()))
       .andThen(({blocked, complete, failed}) => {
         if (complete) return ok(undefined)
+
         const left = [
           ...blocked.map((guest) => `${guestLabel(guest)}: ${guest.reason}`),
           ...failed.map((guest) => `${guestLabel(guest)}: ${guest.error.message}`),
@@ -301,11 +309,13 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
+
     const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
     const hasBackup = (subject: GuestFacts, facts: AuditFacts): boolean => {
       const newest = newestGood(subject)
       // Without its saved configuration, the backup may be another guest's.
       if (newest?.saved === undefined || suspectBackups.has(newest.volume)) return false
+
       const isEmpty = contentFaults(subject, facts).some(({code}) => code === 'no-disks')
       return !isEmpty && facts.nowMs - timeOf(newest) <= maxAgeSeconds * 1000
     }

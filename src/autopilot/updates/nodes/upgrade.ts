@@ -97,11 +97,14 @@ export function nextUpgradeStep(
   if (restarted || (phase === 'installed' && !system.value.needsRestart)) return ok(stepAfterUpgrade(progress, view))
   if (phase === 'restart' && requested) return ok({waitFor: `${node} to restart`})
   if (cluster.isErr()) return ok({waitFor: 'the cluster to answer', problem: cluster.error})
+
   const {activity} = view
   if (activity === undefined) return ok({waitFor: `the Proxmox VE services of ${node} to answer`})
   if (phase === 'check' && progress.updates?.length === 0 && !system.value.needsRestart) return ok({act: 'finish'})
+
   const risk = quorumRisk(node, cluster.value, rules)
   if (risk !== undefined) return err(risk)
+
   const unsaved = phase === 'check' ? missingBackupFailure(node, activity.unsaved) : undefined
   if (unsaved !== undefined) return err(unsaved)
   if (activity.tasks.length > 0) return ok({waitFor: `these tasks on ${node} to finish: ${activity.tasks.join(', ')}`})
@@ -129,8 +132,10 @@ export function quorumRisk(
       prose`Start the other nodes first. To check them: ${homelab`proxmox cluster status`}`,
     )
   }
+
   const {all, keeps, left} = keepsQuorum(members, node, votes, device)
   if (keeps) return undefined
+
   const problem = `without ${node} the cluster has no quorum: ${left} of ${all} votes are left`
   if (!rules.allowQuorumLoss) {
     return refuse(
@@ -163,10 +168,12 @@ export function missingBackupFailure(node: string, unsaved: readonly string[] = 
  */
 function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
+
   const {members, quorate} = cluster.value
   if (!members.some((member) => member.node === node && member.online)) return {waitFor: `${node} to join the cluster`}
   if (!quorate) return {waitFor: 'the cluster to have quorum'}
   if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
+
   const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
   return missing.length > 0
     ? {waitFor: `these storages on ${node} to become active: ${missing.join(', ')}`}

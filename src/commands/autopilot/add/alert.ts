@@ -72,6 +72,7 @@ export default class AutopilotAddAlert extends AddCommand {
     if (flags.server !== undefined && !createsTopic) {
       this.fail('usage', '--server works only with the type ntfy, and without --url-file')
     }
+
     // A duplicate is refused before the user types any secret.
     this.unwrap(checkName('notification channel', name, (await this.fileSettings()).channels))
     const newTopic = createsTopic ? this.unwrap(newTopicUrl(flags.server)) : undefined
@@ -99,6 +100,7 @@ export default class AutopilotAddAlert extends AddCommand {
     if (!flags['dry-run'] && isLoopbackUrl(dashboardBaseUrl(await this.open()) ?? '')) {
       this.note(phoneAccessText(this.environment))
     }
+
     const topicFile = newTopic && this.savedSecrets['url']
     if (topicFile !== undefined) this.note(`the URL of your ntfy topic is in ${topicFile}`)
     return result

@@ -72,6 +72,7 @@ export default class AutopilotAddCheck extends AddCommand {
             asService({type: 'generic', backup: false}),
           )
         }
+
         const service = settings.services.find((candidate) => candidate.name === name && !candidate.isGone)
         if (service === undefined) {
           const names = settings.services.map((other) => other.name)
@@ -83,10 +84,12 @@ export default class AutopilotAddCheck extends AddCommand {
         if (fileWithService(settings.file, name) === undefined) {
           return ok(asService({type: service.type, vmid: service.vmid}))
         }
+
         return ok([{service: name, keys: ['health_checks'], value: [check]}])
       },
       async test({programs, settings}) {
         if (kind === push) return ok(`the dashboard page of ${name} will show the URL for your script`)
+
         const added = checksOf(settings, name).at(-1)!
         const problem = await probe(kindOf(added), added, programs)
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
@@ -99,9 +102,11 @@ export default class AutopilotAddCheck extends AddCommand {
     if (after.slice(0, -1).some((other) => isDeepStrictEqual(other, after.at(-1)))) {
       this.fail('already-exists', `${name} already has this ${kind.type} check`)
     }
+
     if (after.length <= before.length) {
       await this.warning(`the new check replaces the built-in ${before[0]?.type} check of ${name}`)
     }
+
     return this.add(addition, flags)
   }
 }

@@ -79,6 +79,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
     this.progress.stop()
     // If the project itself is missing, the test reports that next.
     if (proposal.isErr()) return false
+
     for (const line of databaseLines(service.name, proposal.value.plans)) this.note(line)
     return proposal.value.isPaused
   }

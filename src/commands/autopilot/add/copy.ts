@@ -58,10 +58,12 @@ export default class AutopilotAddCopy extends AddCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (typed.args['destination'] !== undefined) return []
+
     const choices = await copyChoices(await this.open())
     const refusal = async (answer: string): Promise<string | undefined> => {
       const copy = parseDestination(answer, this.environment)
       if (copy.isErr()) return refusalOf(copy)
+
       // The name is asked later, and a taken one must not count against the destination.
       const {addition} = await this.additionOf(copy.value, {...(typed.flags as CopyFlags), name: 'new-destination'})
       return this.refusal(addition, typed.flags)
@@ -77,6 +79,7 @@ export default class AutopilotAddCopy extends AddCommand {
     const result = await this.add(addition, flags)
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
+
     generated?.remove()
     this.note(
       prose`the copies need the password in ${saved}. To print it for safekeeping: ${homelab`autopilot recovery-kit`}`,
@@ -95,6 +98,7 @@ export default class AutopilotAddCopy extends AddCommand {
     if (passwordFile !== undefined) {
       this.password ??= await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
     }
+
     const given = this.password
     const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const {settings} = await this.open()
@@ -122,6 +126,7 @@ export default class AutopilotAddCopy extends AddCommand {
         return safeTry(async function* () {
           warnings.push(...(yield* checkDestination(autopilot, destination, {isDeployed})))
           if (isDryRun) return ok(`${address} is reachable`)
+
           generated?.save()
           yield* prepareDestination(autopilot, destination)
           return ok(`${address} is ready for copies`)

@@ -62,6 +62,7 @@ export default class AutopilotAddUpdates extends AddCommand {
     if (strategy === undefined) {
       return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${addUpdatesCommand(service!)}`})
     }
+
     const update = {strategy, ...defined({host})}
     const addition: Addition = {
       noun: 'update strategy for',
@@ -78,6 +79,7 @@ export default class AutopilotAddUpdates extends AddCommand {
         if (fileWithService(file, name) === undefined) {
           return ok([{keys: ['services'], value: [{name, type, vmid, update}]}])
         }
+
         return ok([{service: name, keys: ['update'], value: update}])
       },
       test: ({settings, updaters}, isDryRun, warnings) =>
@@ -85,6 +87,7 @@ export default class AutopilotAddUpdates extends AddCommand {
           if (settings.updates.mode === 'apply') {
             warnings.push(`the daemon will install the updates of ${name} on schedule, because updates.mode is apply`)
           }
+
           const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
           // Listing updates refreshes the package lists in the guest.
           if (isDryRun) return ok('a dry run does not check for updates')

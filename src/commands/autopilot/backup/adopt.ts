@@ -30,6 +30,7 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
     const name = args.destination
     const {copies} = await this.settingsWithGuests()
     if (name !== undefined) await this.named(copies, [name], 'destination')
+
     const autopilot = await this.open('create')
     const {replicas} = await this.unwrap(adoptDestination(autopilot, name))
     await this.deliver(autopilot)

@@ -40,6 +40,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
         hint: prose`To see the files, restore the VM under a new name: ${homelab`autopilot restore ${args.service}`}`,
       })
     }
+
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)
     const wanted = flags.path

@@ -53,11 +53,13 @@ export default class AutopilotBackupList extends AutopilotCommand {
             `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,
           )
         }
+
         const target = targets[index]!
         let found = listed.ok ? listed.value : knownBackups(autopilot, target)
         if (targets === primaries) {
           const elsewhere = await searchOtherStorages(autopilot, target.service, batch)
           for (const message of elsewhere.unsearched) unsearched.add(message)
+
           found = withOtherStorages(found, elsewhere).sort((a, b) => b.time - a.time)
         }
 
@@ -83,6 +85,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         ...defined({reason, from, place, heldBy, notes}),
       }))
     for (const hint of compact(primaries.map((target) => formerAddressHint(autopilot, target)))) this.note(hint)
+
     for (const {isRemoved, name} of services) {
       if (isRemoved && rows.some(({service}) => service === name)) {
         this.note(
@@ -90,6 +93,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         )
       }
     }
+
     return this.present(rows, {
       columns: [
         {key: 'service', whole: true},

@@ -55,6 +55,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
         hint: prose`For example: ${homelab`autopilot backup run photos --force`}`,
       })
     }
+
     const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
@@ -67,6 +68,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     const {clusterExport} = autopilot.settings
     if (clusterExport !== undefined && services.includes(clusterExport)) {
       if (services.length > 1) this.fail('usage', `${clusterExport.name} cannot be combined with other services`)
+
       const exported = await storeExport(autopilot, clusterExport, true)
       await this.deliver(autopilot)
       const value = this.unwrap(exported)
@@ -82,6 +84,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const made = await runs.start(services, {...options, onDone, onForecast: (found) => forecasts.push(...found)})
       const fitting = await reportSpace(this, forecasts)
       if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))
+
       onPhase('copying')
       const copied = await new CopyRuns(autopilot).follow(made, {...options, onPhase})
       if (clusterExport !== undefined && !this.signal.aborted) {
@@ -91,6 +94,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
         if (exported.isErr() && !isUnreachableFailure(exported.error) && !isLostGuests(exported.error)) {
           this.note(`cannot store the recovery bundle: ${exported.error.message}`)
         }
+
         for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
       }
 

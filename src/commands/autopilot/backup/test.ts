@@ -59,6 +59,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     const {argv, flags} = await this.parse(AutopilotBackupTest)
     limitHeapGrowth()
     if (flags.report !== undefined) await checkWritable(this, flags.report)
+
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)
     const services = await this.chosen(autopilot, argv as string[], flags)
@@ -66,6 +67,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
 
     const swept = await tests.sweep(services)
     if (swept.isErr()) await this.warning(`cannot delete earlier test guests: ${swept.error.message}`)
+
     for (const guest of swept.unwrapOr([])) this.note(sweptText(guest))
 
     let results: readonly TargetResult<RestoreTestResult>[] = []
@@ -77,6 +79,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
       if (flags.report !== undefined) await this.writeReport(autopilot, flags.report)
       return done
     }
+
     return this.report(autopilot, services.length, RESTORE_TESTS, work, () => {
       const {exitCode, text, value} = testsReport(results)
       return {value, text, ...defined({exitCode: this.signal.aborted ? undefined : exitCode})}
@@ -88,8 +91,10 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     if (!choice.all && choice.selectors.length === 0) {
       return names.length === 0 ? autopilot.part(RestoreTests).choose() : this.services(names)
     }
+
     this.unwrap(checkSingleSelection(choice))
     if (choice.all) return (await this.services([])).filter(({restoreTest}) => restoreTest !== undefined)
+
     const pve = this.unwrap(await autopilot.cluster())
     const guests = await this.unwrap(pve.service(GuestService).select(undefined, choice))
     return compact(guests.map((guest) => serviceOfGuest(autopilot, guest)))

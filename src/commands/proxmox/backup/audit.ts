@@ -74,12 +74,14 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     if (report.guests.some(({state}) => state === 'problem' || state === 'unknown')) {
       this.endWith(EXIT_CODES['check-failed'])
     }
+
     return this.present(auditOutput(report), auditView(report))
   }
 
   /** Undefined for all guests. */
   private async chosenVmids(names: string[], selectors: string[], templates: boolean): Promise<number[] | undefined> {
     if (names.length === 0 && selectors.length === 0) return undefined
+
     const finder = await this.use(GuestService)
     const guests = await this.unwrap(finder.select(undefined, {names, selectors, templates, all: false}))
     return guests.map(({vmid}) => vmid)

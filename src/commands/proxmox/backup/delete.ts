@@ -50,6 +50,7 @@ To delete backups according to a retention policy, use "backup prune".`
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupDelete)
     for (const name of argv as string[]) this.unwrap(requireExplicitBackup(name))
+
     const inventory = await this.use(BackupInventoryService)
     const changes = await this.use(BackupChangeService)
     const found = new Map<string, Backup>()

@@ -57,6 +57,7 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
           : `backups on storage ${storage} of ${node} are missing: ${reason}`,
       )
     }
+
     await this.warnIfLackingPrivileges(backups)
     const now = (await this.connection()).serverTime()
     const ageOf = (backup: Backup): number => now - Date.parse(backup.time)
@@ -72,13 +73,16 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
         'sizes, notes and other details are hidden: they need VM.Backup on the guest and Datastore.AllocateSpace on the storage',
       )
     }
+
     // A disabled storage is usually out of use, so it is only worth a word if it may hold the only backups.
     const disabled = backups.length === 0 && flags.storage === undefined ? await inventory.disabledStorages() : []
     for (const storage of disabled) {
       await this.warning(`storage ${storage} is disabled, so its backups cannot be listed`)
     }
+
     const isInconclusive = chosen.length === 0 && unseen.length + disabled.length > 0
     if (isInconclusive) this.endWith(EXIT_CODES.partial)
+
     const rows = chosen.map((backup) => withCreatedAt(backup))
     return this.present(rows, {
       columns: backupColumns,

@@ -28,6 +28,7 @@ export default class BackupNotes extends BackupCommand<WithCreatedAt<BackupDetai
   async run(): Promise<WithCreatedAt<BackupDetails | ChangedBackup>> {
     const {args, flags} = await this.parse(BackupNotes)
     if (flags.clear && args.text !== undefined) this.fail('usage', '--clear cannot be used with new notes')
+
     const backup = await this.backup(args.backup, flags.node)
     const changes = await this.use(BackupChangeService)
     if (args.text === undefined && !flags.clear) {

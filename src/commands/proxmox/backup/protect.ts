@@ -25,6 +25,7 @@ export default class BackupProtect extends BackupCommand<WithCreatedAt<ChangedBa
         'Proxmox VE now prunes this upload with the backups of the guest that has its VMID, and may delete one of those instead',
       )
     }
+
     const state = `${changed.changed ? 'now' : 'already'} ${changed.protected ? 'protected' : 'unprotected'}`
     return this.present(withCreatedAt(changed), {text: `${changed.volume} is ${state}`, nameKey: 'volume'})
   }

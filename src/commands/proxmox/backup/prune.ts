@@ -66,6 +66,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     if (names.length === 0 && flags.selector === undefined && !flags.all) {
       this.fail('usage', 'missing guest', {hint: 'Name guests, or use -l/--selector or --all'})
     }
+
     this.unwrap(checkSingleSelection({names, selectors: flags.selector ?? [], all: flags.all}))
     const keep = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const owners = flags.all ? undefined : await this.owners(names, flags.selector)
@@ -75,6 +76,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
       isComplete = false
       await this.warning(warning)
     }
+
     const places = {...backupPlaces(flags), onSkipped}
     const targets = await this.unwrap(
       service.plan({places, trustServer: flags['trust-server'], ...defined({keep, owners})}),
@@ -82,6 +84,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     await this.warnAboutClockSkew()
     if (keep !== undefined && keepsAll(keep)) this.note('these rules keep every backup')
     else if (targets.length === 0 && isComplete) this.note('no backups found')
+
     const count = targets.reduce((sum, {preview}) => sum + preview.removed, 0)
     const result = await runChanges(
       this,
@@ -109,6 +112,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names))
     const chosen = selectors === undefined ? [] : await this.unwrap(guests.list(undefined, selectors))
     if (selectors !== undefined && chosen.length === 0) this.fail(noMatch(undefined, selectors))
+
     const all = [...named, ...chosen.map(({type, vmid}): Owner => ({vmid, type}))]
     return [...new Map(all.map((owner) => [owner.vmid, owner])).values()]
   }

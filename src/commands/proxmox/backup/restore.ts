@@ -84,12 +84,14 @@ Every disk in the backup is restored. A VM's disks go either to their original s
       (name) => flags[name] !== undefined && flags[name] !== false,
     )
     if (args['backup'] !== undefined && isSettled) return []
+
     const inventory = await this.use(BackupInventoryService)
     const named = args['backup'] as string | undefined
     const places = defined({node: flags['backup-node'] as string | undefined})
     const given = named === undefined ? undefined : await this.unwrap(inventory.find(named, places))
     const {backups = [], unseen = []} = given === undefined ? await this.unwrap(inventory.list()) : {}
     for (const place of unseen) if (place.isSkipped) await this.warning(skippedBackupsText(place))
+
     const guests = await this.unwrap((await this.use(GuestService)).list(undefined))
     return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
   }
@@ -135,6 +137,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     if ('safetyCopy' in result && result.safetyCopy !== undefined) {
       this.checkWarnings(flags, [result.safetyCopy.task], result)
     }
+
     return result
   }
 }

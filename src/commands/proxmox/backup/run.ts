@@ -113,6 +113,7 @@ The exit code is 12 if the command cannot tell whether a backup started.`
   /** Chooses a storage for the guest and prints the choice, unless `--storage` names one. */
   private async withStorage(guest: Guest, request: BackupRequest): Promise<Result<BackupRequest, Failure>> {
     if (request.storage !== undefined) return ok(request)
+
     const storages = await this.use(BackupStorages)
     const choice = await storages.choose(guest, request)
     if (choice.isErr()) return err(choice.error)

@@ -55,6 +55,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupTestCommand)
     if (flags.report !== undefined) await checkWritable(this, flags.report)
+
     const service = await this.service(flags)
     // Leftovers go first, because the plan needs their space and memory.
     const leftovers = flags['dry-run'] ? [] : await service.removeLeftovers()
@@ -66,6 +67,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     )
     this.progress.stop()
     for (const warning of plan.warnings) await this.warning(warning)
+
     const text = joinProse(plan.preview.map(previewText), '\n')
     if (flags['dry-run']) {
       const document = testsDocument(plan.preview, {dryRun: true})
@@ -110,6 +112,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
         if (problem !== undefined) void this.warning(problem)
         // The summary follows at once, and would repeat the result.
         if (this.testCount === 1) return
+
         const reason = test.result === 'booted' ? '' : `: ${test.reason}`
         const result = oneLine(`${guestLabel(test)}: ${test.result}${reason}`)
         if (this.runtime.stderr.isTTY) this.note(result)

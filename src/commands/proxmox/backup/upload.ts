@@ -41,6 +41,7 @@ Another guest may have the same VMID here. The upload is therefore protected fro
     if (changed && flags.storage === undefined) {
       this.note(`using ${storage} on ${node}, which has the most free space. To choose another: --storage`)
     }
+
     const transfer = `${volume} (${formatSize(sizeBytes)}) to ${node} as a protected backup`
     const outcome = changed ? `uploaded ${transfer}` : `${volume} is already on ${node}`
     return runChange(this, plan, flags, {

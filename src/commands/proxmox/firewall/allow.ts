@@ -69,6 +69,7 @@ export default class FirewallAllow extends UndoableCommand {
         }),
       })
     if (!affectsNodes || flags.yes === true || flags['dry-run'] === true) return make(plan)
+
     const remains = 'The rule is kept, but has no effect while the cluster firewall is disabled'
     const targets = [{kind: 'firewall', id: 'cluster', keys: ['enable']}]
     return this.keepOrUndo({title: 'enable the cluster firewall', targets, isAtomic: true}, plan, make, remains)

@@ -52,6 +52,7 @@ export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPr
     })
     const planned = (await this.use(HaService)).planAdd(guest, settings)
     if (!isRecoveredByHa(state ?? guest.haState)) return planned
+
     const stranding = await this.use(HaStrandingService)
     return planned.andThen((plan) => stranding.warnings(guest.vmid).map((warnings) => ({...plan, warnings})))
   }

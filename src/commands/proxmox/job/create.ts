@@ -66,6 +66,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     const isSelected =
       argv.length > 0 || ['all', 'pool'].some((name) => flags[name] !== undefined && flags[name] !== false)
     if (isSelected && flags['schedule'] !== undefined && flags['storage'] !== undefined) return []
+
     const {storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
     const able = new Set(storages.filter(({content}) => content.includes('backup')).map(({storage}) => storage))
     const questions: readonly Question[] = [
@@ -82,6 +83,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     if (flags['if-not-exists'] && flags.id === undefined) {
       this.fail('usage', '--if-not-exists needs --id', {hint: 'Name the job, e.g. --id nightly'})
     }
+
     const request = this.unwrap(jobRequest(flags))
     const guests = argv as string[]
     const options = {...DEFAULTS, ...request, ...(guests.length > 0 && {guests}), enabled: !flags.disable}

@@ -49,6 +49,7 @@ Each node runs a backup job in its own local time. If your nodes are in differen
     if (schedule !== undefined && ids.length > 0) {
       this.fail('usage', '--schedule cannot be used with job ids', {hint: 'Leave one of them out'})
     }
+
     const service = await this.use(JobNextService)
     return service.next({ids, count, ...defined({schedule})})
   }

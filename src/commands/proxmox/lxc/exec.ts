@@ -42,6 +42,7 @@ ${SEVERAL_GUESTS_HELP}`
     const {ssh} = await this.settings()
     const target = await new NodeRoutes(this.runtime, await this.pve(), ssh).target(container.node)
     if (target.isErr()) return err(target.error)
+
     const {runtime, printsBytes} = this
     const terminal = runtime.stdin.isTTY && runtime.stdout.isTTY && printsBytes
     const input = this.sharedInput && Readable.from([this.sharedInput])

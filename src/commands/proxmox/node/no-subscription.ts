@@ -45,6 +45,7 @@ export default class NodeNoSubscription extends BaseCommand {
 
 function describe({changed, disabled, enabled, node}: SwitchedRepositories, enable: string, disable: string): string {
   if (!changed) return `${node}: already uses the no-subscription repository`
+
   const changes = [
     ...(enabled.length > 0 ? [`${enable} ${enabled.join(', ')}`] : []),
     ...(disabled.length > 0 ? [`${disable} ${disabled.join(', ')}`] : []),

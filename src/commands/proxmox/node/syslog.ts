@@ -13,6 +13,7 @@ const nodeTimeFlag = (description: string) =>
     helpValue: '"YYYY-MM-DD [HH:MM[:SS]]"',
     async parse(text, _context, {name}) {
       if (/^\d{4}-\d{2}-\d{2}( \d{2}:\d{2}(:\d{2})?)?$/.test(text)) return text
+
       throw new CommandError(
         failure('usage', `--${name}: invalid time "${text}"`, {hint: 'use e.g. "2026-11-21 08:00" or 2026-11-21'}),
       )

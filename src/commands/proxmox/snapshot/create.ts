@@ -111,6 +111,7 @@ function plannedText({changed, ram, snapshot}: SnapshotPreview, guest: Guest): s
 function createdText(changed: CreatedSnapshot): string {
   if (changed.upid !== undefined) return changed.upid
   if (!changed.changed) return `${guestLabel(changed)}: snapshot ${changed.snapshot} already exists`
+
   const warned = changed.task?.outcome === 'warnings' ? ` (${changed.task.exitStatus})` : ''
   return `${guestLabel(changed)}: snapshot ${changed.snapshot} taken${changed.ram ? ' with its memory' : ''}${warned}`
 }

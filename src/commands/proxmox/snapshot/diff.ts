@@ -44,6 +44,7 @@ The exit code is 0 if the configurations match and 1 if they differ.`
     const differences = configDifferences(before, after)
     const same = differences.length === 0
     if (!same) this.endWith(EXIT_CODES.differences)
+
     const label = guestLabel(guest)
     return this.present(
       {

@@ -46,7 +46,9 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
     const failures = read.flatMap((result): Failure[] => (result.ok ? [] : [result.error]))
     const [failed] = failures
     if (failed !== undefined && failures.length === chosen.length) this.fail(failed)
+
     for (const result of read) if (!result.ok) await this.warning(result.error.message)
+
     this.endWith(exitCodeOfResults(read, chosen.length))
     // If no guests were named, those without snapshots are omitted.
     const shown = read

@@ -88,6 +88,7 @@ The command always lists the snapshots before deleting them.`
         hint: 'Use a name such as Europe/Berlin or UTC',
       })
     }
+
     const keep = retentionOf(flags)
     if (keep === undefined && olderThanMs === undefined) {
       this.fail('usage', 'missing retention policy', {
@@ -99,6 +100,7 @@ The command always lists the snapshots before deleting them.`
     if (rules !== undefined && keepsAll(rules)) {
       this.note('rules without a number above 0 keep everything, as in Proxmox VE')
     }
+
     return {
       any,
       ...(rules !== undefined && {keep: rules}),

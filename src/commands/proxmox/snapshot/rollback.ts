@@ -57,6 +57,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
       plan: (guest) => service.plan(guest, snapshot, flags.start),
       question: async (plans) => {
         for (const {text} of plans) this.note(prose`  ${text}`)
+
         const question = (what: string) => `Roll back ${what} to ${snapshot}? All later changes are lost.`
         await confirmByName(this, undefined, question, plans)
       },

@@ -47,6 +47,7 @@ Offline nodes are skipped with a warning. The exit code is 9 if an online node d
       }),
     )
     for (const place of offline) await this.warning(leftOut(place))
+
     for (const cause of failed) await this.warning(listingWarning(cause))
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
     return this.present(volumes, {columns: volumeColumns, nameKey: 'volume', empty: 'nothing found'})

@@ -31,6 +31,7 @@ A storage has the status "partly" if only some of its nodes can use it. A storag
   protected async fetch(flags: FlagValues<typeof storageListFlags>) {
     const storages = await this.use(StorageService)
     if (!flags['by-node']) return storages.list()
+
     this.columns = nodeStorageColumns
     return storages.listByNode()
   }

@@ -36,6 +36,7 @@ If someone else changes the storage at the same time, nothing is applied and the
     if (another !== undefined) {
       this.fail('usage', 'only one storage can be changed at a time', {hint: 'Write options as key=value'})
     }
+
     const {prompt, runtime} = this
     const settings = this.unwrap(settingsFrom(flags, await this.unwrap(readPairs(pairs, runtime))))
     const secrets = storageSecrets(flags, undefined, {prompt, runtime})

@@ -35,8 +35,10 @@ Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot
       usage.usage(argv as string[], {parallel: flags.parallel, signal: this.signal}),
     )
     for (const place of offline) await this.warning(leftOut(place))
+
     for (const cause of failed) await this.warning(listingWarning(cause))
     if (failed.length > 0) this.endWith(EXIT_CODES.partial)
+
     await this.warnIfLackingPrivileges(storages)
     return flags['by-guest']
       ? this.present([...guests], {columns: guestUsageColumns, empty: 'no disks or backups found'})

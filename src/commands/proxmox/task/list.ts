@@ -60,6 +60,7 @@ The --guest filter does not match backup tasks that cover several guests. Use --
     if (since !== undefined && until !== undefined && momentAt(since, now) > momentAt(until, now)) {
       this.fail('usage', '--since is later than --until', {hint: 'Swap the two values'})
     }
+
     const service = await this.use(TaskListService)
     const listed = await service.listDescribed({
       nodes: flags.node ?? [],

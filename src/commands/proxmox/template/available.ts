@@ -43,6 +43,7 @@ On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI reg
     const service = await this.use(TemplateCatalogService)
     const image = word === undefined ? undefined : readOciReference(word)
     if (image !== undefined) return service.tags(image, node)
+
     const offered = await this.unwrap(service.catalog(node))
     return ok(
       offered.filter(

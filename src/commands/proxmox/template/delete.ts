@@ -18,9 +18,11 @@ export default class TemplateDelete extends FileDeleteCommand {
 
   protected override async explain(failed: Failure, name: string): Promise<Failure> {
     if (failed.kind !== 'not-found') return failed
+
     const cluster = await this.use(ClusterService)
     const [guest] = findGuestsByName((await cluster.listTemplates()).unwrapOr([]), name)
     if (guest === undefined) return failed
+
     const topic = topicOf(guest.type)
     return {
       ...failed,

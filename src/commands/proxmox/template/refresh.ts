@@ -70,6 +70,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
     const targets = await this.unwrap(service.find(names))
     if (targets.length === 0) this.note('no templates found that were built by "template build"')
     if (!flags['keep-image'] && !flags['dry-run']) await this.deleteImagesAtEnd(flags)
+
     this.progress.showElapsed()
     return runChanges(
       this,

@@ -56,6 +56,7 @@ export default class UserCreate extends Create {
   private async requestedGrant({flags, id}: EntryTarget): Promise<Grant | undefined> {
     const {on = '/', role} = flags as Partial<FlagValues<typeof UserCreate.flags>>
     if (role === undefined) return undefined
+
     const path = await this.unwrap(accessPath(on, await this.use(GuestService)))
     return {path, type: 'user', subject: id, role, propagates: true}
   }

@@ -80,10 +80,12 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     const context = {runtime: this.runtime, signal: this.signal, onClose: this.onClose.bind(this)}
     const ova = await this.unwrap(remoteOva(wanted ?? '', flags, context))
     if (ova === undefined) return this.importVm(await this.findSource(wanted, flags.node), choices, flags)
+
     const transfer = await this.planTransfer(ova, flags)
     if (transfer.changes && flags['dry-run']) {
       return runChange(this, transfer, flags, {planned: transferPlanText, done: () => ''})
     }
+
     return this.importVm(await this.transfer(transfer, flags), choices, flags)
   }
 
@@ -101,6 +103,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
   private async planTransfer(ova: RemoteOva, flags: ImportFlags): Promise<TransferPlan> {
     const transfers = await this.use(OvaTransferService)
     if (ova.kind === 'file') this.progress.start(`calculate the checksum of ${ova.name}`)
+
     const target = {node: flags.node, storage: flags.storage, imageStorage: flags['image-storage']}
     const plan = await this.unwrap(transfers.plan(ova, target))
     this.progress.stop()
@@ -109,6 +112,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
         hint: prose`Run "${homelab`proxmox image upload`}" or "${homelab`proxmox image download`}" first, and import that volume`,
       })
     }
+
     return plan
   }
 
@@ -118,6 +122,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     if (plan.changes) {
       // A script without --yes fails now, and not after a long transfer.
       if (!this.prompt.possible) await confirm(this, QUESTION, flags)
+
       this.progress.start(`${action} ${volume}`)
       await this.unwrap(plan.apply(applyOptions(this, flags)).mapErr(withRepeatHint))
       this.progress.stop()
@@ -154,6 +159,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
   private async withBridges(source: ImportSource, vm: SourceVm, choices: DeviceChoices): Promise<DeviceChoices> {
     const open = unconnectedNics(vm, choices).filter(({slot}) => !choices.nets.has(slot))
     if (open.length === 0 || !this.prompt.possible) return choices
+
     const bridges = await (await this.use(ImportSourceService)).bridges(source)
     const answers = await this.unwrap((await questions()).askNets(open, bridges, this.signal))
     return {...choices, nets: new Map([...choices.nets, ...this.unwrap(parseNetChoices(answers))])}

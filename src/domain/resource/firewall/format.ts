@@ -112,6 +112,7 @@ function itemsField(type: ItemType, format: ItemFormat, description: string): Fi
     toApi(items, present) {
       const existing = Object.keys(present).filter((key) => splitKey(key).type === type)
       if (!isDocument(items)) return Object.fromEntries(existing.map((key) => [key, null]))
+
       const entries = Object.entries(items).map(([itemName, value]) => {
         const key = storedKey(present, itemKey(type, itemName)) ?? itemKey(type, itemName)
         return [key, value === null ? null : encodeItem(format.toApi(value, decodeItem(present[key])))] as const
@@ -176,6 +177,7 @@ function check(document: Document): Mistake[] {
   for (const name of names.filter((alias, index) => lowerCase.indexOf(alias.toLowerCase()) < index)) {
     mistakes.push({path: ['aliases', name], message: 'differs from another alias only in case', remedy: 'rename it'})
   }
+
   return mistakes
 }
 

@@ -73,6 +73,7 @@ export function ruleText(rule: Row, ignored: readonly string[] = []): string {
  */
 export function canonicalItem(key: string, value: Value | undefined): string {
   if (value === undefined) return ''
+
   const {cidr = '', comment, rows} = decodeItem(value)
   const stored = splitKey(key).type === 'ipset' ? rows.map((row) => ({...row, cidr: memberAddress(row)})) : rows
   return JSON.stringify([storedAddress(cidr), comment, stored.map((row) => ruleText(row))])

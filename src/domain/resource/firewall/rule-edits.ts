@@ -42,6 +42,7 @@ export function ruleEdits(present: readonly Row[], wanted: readonly Row[]): Rule
     if (slot !== undefined) {
       slot.goal = goal
       if (ruleText(slot.rule) === ruleText(goal) || !isEnabled(goal)) continue
+
       const effect = !isEnabled(slot.rule) && {effect: goal}
       place({method: 'put', position, parameters: changesOf(slot.rule, goal), ...effect})
       slot.rule = goal
@@ -58,6 +59,7 @@ export function ruleEdits(present: readonly Row[], wanted: readonly Row[]): Rule
       list.shift()
       list.splice(position, 0, added)
       if (isEnabled(goal)) place({method: 'put', position, parameters: {enable: '1'}, effect: goal})
+
       added.rule = goal
     }
   }

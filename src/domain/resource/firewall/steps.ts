@@ -63,11 +63,13 @@ export function stepsOf({id: owner, keys, present, settings}: Change, place: Pla
   const stepsFor = (key: string): ItemStep[] => {
     const {name, type} = splitKey(key)
     if (type === 'option') return [optionStep(place, key, settings)]
+
     const [before, after] = [itemOf(present?.settings, key), itemOf(settings, key)]
     if (type === 'alias') return [aliasStep(place, name, before, after)]
     if (type === 'rules') {
       return ruleSteps({...place, base: `${place.base}/rules`}, ['add rules', 'remove rules'], before, after)
     }
+
     if (type === 'ipset') {
       const members = memberSteps({...place, values: {...place.values, name}}, before, after)
       return [...listSteps(IP_SET, place, name, before, after), ...members]
@@ -111,7 +113,9 @@ function aliasStep(place: Place, id: string, before: Item | undefined, after: It
   if (after === undefined) {
     return {...step, phase: 'remove aliases', method: 'delete', effect: {action: 'delete', parameters}}
   }
+
   if (before === undefined) return {...step, phase: 'add aliases', method: 'post'}
+
   const effect = before.cidr !== after.cidr && {effect: {action: 'change', parameters} as const}
   return {...step, phase: 'add aliases', method: 'put', ...effect}
 }
@@ -120,6 +124,7 @@ function aliasStep(place: Place, id: string, before: Item | undefined, after: It
 function listSteps(entry: EntryKind, place: Place, id: string, before?: Item, after?: Item): ItemStep[] {
   if (after === undefined) return [{phase: 'remove sets', entry, place, method: 'delete', id, parameters: {}}]
   if (before !== undefined && before.comment === after.comment) return []
+
   // The API changes a comment by renaming the list to its own name.
   const parameters =
     before === undefined ? rowFrom({comment: after.comment}) : {rename: id, comment: after.comment ?? ''}
@@ -140,6 +145,7 @@ function memberSteps(place: Place, before: Item | undefined, after: Item | undef
   const additions = exceptionsFirst(wanted).flatMap(([address, {cidr, ...parameters}]) => {
     const member = present.get(address)
     if (member === undefined) return [stepOf('post', cidr, parameters)]
+
     const isEqual = member['comment'] === parameters['comment'] && member['nomatch'] === parameters['nomatch']
     return isEqual ? [] : [stepOf('put', member['cidr'], parameters)]
   })

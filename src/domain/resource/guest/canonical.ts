@@ -23,6 +23,7 @@ export function normalized(
   tagStyle: string,
 ): Value | undefined {
   if (value === undefined) return undefined
+
   const text = textOf(value)
   if (key === 'lxc') return [value].flat().map(maskVariableLines)
   if (key === 'tags') return normalizedTags(text, parsePropertyString(tagStyle))

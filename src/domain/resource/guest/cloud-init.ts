@@ -58,6 +58,7 @@ export const CLOUD_INIT: Field = {
   description: 'Cloud-init settings. After a change, cloud-init runs again at the next start.',
   toFile(key, value) {
     if (key === 'ipconfig0') return addressesToFile(textOf(value))
+
     const entries = Object.entries(FIELDS).map(([name, field]) => [name, field.toFile?.(key, value)] as const)
     const [name, converted] = entries.find((entry) => entry[1] !== undefined) ?? []
     if (name === undefined || converted === undefined) return undefined
@@ -73,6 +74,7 @@ export const CLOUD_INIT: Field = {
 /** Checks the values under `cloudInit` with the rules of the flags. */
 export function cloudInitMistakes(named: FileValue | undefined): Mistake[] {
   if (!isDocument(named)) return []
+
   const {ip, ip6, gateway, gateway6} = addressSpec(named)
   const keys = linesOf(named['sshKeys'])
   const specs: [string, CloudInitSpec][] = [
@@ -90,6 +92,7 @@ export function cloudInitMistakes(named: FileValue | undefined): Mistake[] {
     ),
   )
   if (keys.every((line) => line.startsWith('#') || /\sAAAA/.test(line))) return mistakes
+
   const remedy = 'write the key itself, like ssh-ed25519 AAAA...'
   return [...mistakes, {path: ['cloudInit', 'sshKeys'], message: 'contains a line that is not a public key', remedy}]
 }
@@ -117,6 +120,7 @@ function addressPatch(named: Document, present: Settings): Patch {
 
   const removed = given.filter(([name]) => named[name] === null).map(([, api]) => api)
   for (const api of removed) for (const part of [api, api.replace('ip', 'gw')]) first.delete(part)
+
   const cleared: Record<string, Value> = removed.length === 0 ? {} : {ipconfig0: formatPropertyString(first)}
   const spec = addressSpec(named)
   const merged = cloudInitValues(spec, applyPatch(present, cleared))

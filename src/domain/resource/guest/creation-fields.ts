@@ -76,14 +76,17 @@ export function creationMistakes(document: Document): Mistake[] {
   if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0)) {
     add('count', 'needs a name that can be numbered', 'write a name of letters, digits and hyphens')
   }
+
   const {ip: ownIp, ip6: ownIp6} = (cloudInit ?? {}) as Document
   const addresses = JSON.stringify([ip, ip6, mac, nets, ownIp, ownIp6])
   if (Number(count) > 1 && /[\da-f:]\/\d|(?:[\da-f]{2}:){5}/i.test(addresses)) {
     add('count', 'conflicts with a static IP or MAC address', 'use DHCP, or describe each guest')
   }
+
   if (isOn(isTemplate) && (isOn(start) || state === 'running')) {
     add(isOn(start) ? 'start' : 'state', 'conflicts with isTemplate', 'remove it, because a template cannot run')
   }
+
   if (isOn(start) && state === 'stopped') add('start', 'conflicts with state: stopped', 'remove one of them')
   return mistakes
 }

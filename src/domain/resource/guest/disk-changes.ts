@@ -50,8 +50,10 @@ export function diskChange(key: string, before: Settings, after: Settings): Disk
 export function diskRefusal(change: DiskChange, state: GuestState, isUndo: boolean): DiskRefusal | undefined {
   const {keepsData, key, present, wanted} = change
   if (wanted === undefined) return undefined
+
   const cause = keepsData ? refuseForKept(change, state, isUndo) : refuseForNew(key, wanted, present, state, isUndo)
   if (cause === undefined) return undefined
+
   const hasOptions = present?.source === 'volume' && wanted.source === 'volume'
   return {key, failure: cause, ...(hasOptions && {closest: withVolumeOf(present, wanted)})}
 }
@@ -88,6 +90,7 @@ function refuseForKept(
       hint: prose`Restart the guest first: ${homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`}`,
     })
   }
+
   return isMove && guest.type === 'lxc' && guest.status !== 'stopped'
     ? failure('refused', 'cannot move while the container is running', {
         hint: prose`Shut it down first: ${homelab`proxmox ${topicOf(guest.type)} shutdown ${guest.vmid}`}`,
@@ -160,6 +163,7 @@ export function diskWarnings({isMove, keepsData, key, present, wanted}: DiskChan
   if (isMove) return [`${key} is copied to ${wanted?.storage}; its old volume stays as an unused disk`]
   if (keepsData || present?.volume === wanted?.volume) return []
   if (present?.source === 'volume') return [`${key} is detached; its volume ${present.volume} stays as an unused disk`]
+
   const unused = unusedVolumes(config)
   return wanted?.source === 'request' && unused.length > 0
     ? [`${key} gets a new, empty volume. To attach an unused disk instead, write "volume: ${unused.at(-1)}"`]

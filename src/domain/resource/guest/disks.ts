@@ -99,6 +99,7 @@ export function diskToFile(type: GuestType, key: string, value: Value): Document
   const rest = Object.fromEntries(options.map(([name, text]) => [name, partToFile(name, text)]))
   if (source === 'external') return {volume, ...rest}
   if (source === 'cloudinit') return {...defined({storage}), cloudInit: true, ...rest}
+
   const size = sizeBytes === undefined || hasFixedSize(key) ? undefined : plainValue(exactSize(sizeBytes))
   const hasFormat = type === 'qemu' && (key !== 'tpmstate0' || format !== 'raw')
   return {...defined({storage, size, format: hasFormat ? format : undefined}), ...rest}
@@ -166,6 +167,7 @@ export function diskSizeField(type: GuestType, description: string): Field {
     toApi(size, present, document) {
       const key = mainDisk(type, present)
       if (key === undefined || size === null) return {}
+
       const slots = type === 'qemu' ? document['disks'] : document
       const own = isDocument(slots) ? slots[key] : undefined
       return isDocument(own) && own['size'] !== undefined ? {} : {[key]: diskToApi(type, key, {size}, present[key])}
@@ -182,6 +184,7 @@ function sourceOf({cloudInit, size, storage, volume}: Document, present: Disk | 
 
 function grownSize(present: number | undefined, wanted: number | undefined): number | undefined {
   if (wanted === undefined) return present
+
   const isRounded = present !== undefined && present >= wanted && present - wanted < ROUNDING_BYTES
   return isRounded ? present : Math.ceil(wanted / 1024) * 1024
 }

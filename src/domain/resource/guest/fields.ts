@@ -46,6 +46,7 @@ const MACHINE: Field = {
   ...settingField('machine', TEXT, 'QEMU machine type: q35, i440fx or a specific version of either.'),
   toApi(value, {machine}) {
     if (value === null) return {machine: null}
+
     const wanted = value === 'i440fx' ? 'pc' : String(value)
     // Proxmox VE pins the version for Windows, whose devices would otherwise change with every update.
     const family = /^(?:type=)?pc-(q35|i440fx)-/.exec(textOf(machine))?.[1]?.replace('i440fx', 'pc')
@@ -57,6 +58,7 @@ const AGENT: Field = {
   ...settingField('agent', FLAG, 'Enable the QEMU guest agent. Its other options stay as they are.'),
   toApi(value, {agent}) {
     if (value === null) return {agent: null}
+
     const parts = parsePropertyString(textOf(agent), {defaultKey: 'enabled'}).set('enabled', String(FLAG.toApi(value)))
     return {agent: formatPropertyString(parts, {defaultKey: 'enabled'})}
   },

@@ -41,6 +41,7 @@ function identityMistakes({name, vmid}: Document): Mistake[] {
   if (typeof name !== 'string' || name === '') {
     return [{path: ['name'], message: 'is missing', remedy: 'add name or vmid'}]
   }
+
   return vmidIn(name) === undefined ? [] : [{path: ['name'], message: 'looks like a VMID', remedy: 'add vmid'}]
 }
 
@@ -49,6 +50,7 @@ function optionMistakes(type: GuestType, key: string): Mistake[] {
   if (isGenerated(key)) return [{path, message: 'is maintained by Proxmox VE', remedy: 'remove it'}]
   if (NOT_SETTINGS.test(key)) return [{path, message: 'is not a setting', remedy: 'remove it'}]
   if (!isDiskKey(type, key) && !isNetKey(key)) return []
+
   const diskMap = type === 'qemu' ? 'disks' : 'mounts'
   const map = isNetKey(key) ? 'nets' : diskMap
   return [{path, message: 'is a device', remedy: `describe it as ${key === 'rootfs' ? key : `${map}.${key}`}`}]
@@ -69,19 +71,24 @@ function slotMistakes(slot: readonly string[], named: Document): Mistake[] {
     if (!/^[a-z][\w-]*$/i.test(name) || name === 'file' || name === 'import-from') {
       return wrong('is not a setting of a device', 'remove it')
     }
+
     if (value === null || value === '') return REQUIRED_PARTS.test(name) ? [cannotRemove(path)] : []
     if (name === 'size' && bytesOf(value, 'GiB') === undefined) {
       return wrong('is not a size', 'write GiB as a number, or a size like 40GiB')
     }
+
     if (name === 'storage' && !/^[a-z][\w.-]*$/i.test(String(value))) {
       return wrong('is not a storage', 'write a name like local-lvm')
     }
+
     if (name === 'volume' && (String(value).includes('=') || parseDisk(String(value)).source === 'request')) {
       return wrong('is not a volume', 'use storage and size for a new disk')
     }
+
     if (name === 'volume' && ['storage', 'size', 'cloudInit'].some((other) => named[other] !== undefined)) {
       return wrong('conflicts with storage, size and cloudInit', 'remove one of them')
     }
+
     if (name === 'size' && isOn(named['cloudInit'])) return wrong('is fixed for a cloud-init drive', 'remove it')
     return commaMistakes(path, value)
   })

@@ -33,6 +33,7 @@ function netToFile(type: GuestType, value: Value): Document {
   const parts = parseNet(value)
   // The server adds the only possible type to every interface of a container.
   if (parts.get('type') === 'veth') parts.delete('type')
+
   const names = Object.entries(namesFor(type))
   const others = [...parts.keys()].filter((api) => !names.some(([, known]) => known === api)).sort()
   const all = [...names, ...others.map((api) => [api, api] as const)].filter(([, api]) => parts.has(api))

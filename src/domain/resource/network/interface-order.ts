@@ -58,8 +58,10 @@ export function interfaceSteps(changes: readonly Change[]): Step[] {
 function levelOf(name: string, all: ReadonlyMap<string, Settings>, above: readonly string[] = []): number {
   const settings = all.get(name)
   if (settings === undefined || above.includes(name)) return 0
+
   const {type, ...rest} = {...settings, ...impliedByName(name)}
   if (type === 'bond') return 0
+
   const below = ['bridge_ports', 'vlan-raw-device', 'ovs_bridge'].flatMap((key) => splitList(rest[key]))
   return 1 + Math.max(0, ...below.map((other) => levelOf(other, all, [...above, name])))
 }
@@ -70,8 +72,10 @@ function releaseOf({action, keys, present, settings}: Change, deleted: readonly 
   const after = action === 'delete' ? {} : settings
   const patch: Record<string, Value | null> = {}
   if (present === undefined) return patch
+
   for (const key of EXCLUSIVE_KEYS) if (before[key] !== undefined && after[key] === undefined) patch[key] = null
   if (keys.includes('bond-primary') && before['bond-primary'] !== undefined) patch['bond-primary'] = null
+
   for (const key of PORT_KEYS) {
     // The server turns a released Open vSwitch port into a physical one, and removes a deleted port from its bridge by itself.
     const stays = [...splitList(after[key]), ...(key === 'ovs_ports' ? deleted : [])]
@@ -88,6 +92,7 @@ function withoutNewPorts(change: Change, created: readonly string[]): Step {
   const ports = splitList(change.settings['ovs_ports'])
   const existing = ports.filter((port) => !created.includes(port))
   if (existing.length === ports.length) return {change}
+
   const wanted = change.desired.patch(change.present?.settings ?? {})
   return {change, patch: {...wanted, ovs_ports: existing.join(' ') || null}}
 }

@@ -59,6 +59,7 @@ export function interfaceObjections(
   if (isPhysical && action === 'delete') {
     return [{failure: refused('a physical interface cannot be deleted', 'Set its settings to null instead')}]
   }
+
   if (action === 'delete') {
     const users = [...final].filter(([other, values]) => needs(other, values).includes(name))
     return users.map(([user]) => ({failure: refused(`is used by ${user}`, `Change or delete ${user} too`)}))
@@ -99,11 +100,14 @@ function keyFailure(
   if (DERIVED_KEYS.includes(key) || key === 'comments6') {
     return failure('invalid-parameter', 'is not a setting', {hint: 'Use address, address6 or comment'})
   }
+
   if (!isWritable(key)) return refused('cannot be set through the API', `Remove it from the file, or ${editOnNode(id)}`)
+
   const condition = CONDITIONS[key]
   if (condition !== undefined && value !== '0' && !condition.values.includes(String(settings[condition.key]))) {
     return failure('invalid-parameter', `needs ${condition.remedy}`)
   }
+
   const implied = impliedByName(name)[key]
   if (implied !== undefined && implied !== value) return failure('invalid-parameter', `contradicts the name ${name}`)
 
@@ -111,11 +115,13 @@ function keyFailure(
   if (missing !== undefined && (key === 'type' || splitList(value).includes(missing))) {
     return failure('not-found', `the node has no interface ${missing}`)
   }
+
   for (const [other, values] of final) {
     if (other === name) continue
     if (key.startsWith('gateway') && values[key] !== undefined) {
       return refused(`${other} has a gateway, and a node can have only one`, `Set it to null on ${other}`)
     }
+
     const taken = PORT_KEYS.flatMap((list) => splitList(values[list])).find((port) => splitList(value).includes(port))
     if (PORT_KEYS.includes(key) && taken !== undefined) {
       return refused(`${taken} belongs to ${other}`, `Remove it from ${other} too`)

@@ -83,6 +83,7 @@ function hasLine(row: Values, text: string): boolean {
   if ([row['options'], row['options6']].flat().includes(text)) return true
   // The API splits these options into several settings.
   if (key === 'ovs_options') return row['ovs_type'] !== undefined
+
   const values = splitList(String(row[key] ?? ''))
   const words = text.split(/\s+/).slice(1)
   return row[key] !== undefined && words.every((word) => ['none', 'yes', ...values].includes(word))

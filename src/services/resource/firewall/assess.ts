@@ -37,6 +37,7 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     const owner = yield* findOwner(reader, id)
     // A missing node is reported by the assessment of the node resource.
     if (owner === undefined && id.startsWith('node/')) return ok({})
+
     const steps = stepsOf(change, owner?.place ?? NEW_GUEST)
     const hasMacro = steps.some(({parameters}) => parameters['macro'] !== undefined)
     const macros = hasMacro ? yield* reader.rows('/cluster/firewall/macros') : []
@@ -76,16 +77,19 @@ function invalid(key: string, message: string, hint?: Prose): Refusal {
 function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<string>): Refusal[] {
   const {entry, id, method, parameters, place} = step
   if (method === 'delete') return []
+
   const errors = reader.api.errors(requestOf(reader, step))
   // The files of the firewall have one line for each item, and the server does not escape line breaks.
   for (const [key, value] of Object.entries(parameters)) {
     if (/[\n\r]/.test(String(value))) errors.push([key, 'must not contain a line break'])
   }
+
   if (splitKey(step.key).type === 'option') return errors.map(([, reason]) => invalid(step.key, reason))
 
   if (entry === RULE && method === 'post') errors.push(...ruleErrors(rowFrom(parameters), place.base, macros))
   if (entry.parent !== undefined && /\/0+$/.test(id)) errors.push(['cidr', 'an IP set cannot contain a /0 network'])
   if (entry.parent !== undefined && id === '') errors.push(['cidr', 'missing'])
+
   const subject = entry === RULE ? `rule ${step.ruleNumber ?? ''}`.trim() : `${entry.noun} ${id}`
   return [...new Map(errors)].map(([key, reason]) => {
     const field = Object.entries(entry.fields).find(([, {api}]) => api === key)?.[0] ?? key
@@ -103,6 +107,7 @@ function ruleErrors(rule: Row, base: string, macros: ReadonlySet<string>): [stri
   const errors: [string, string][] = []
   if (type === 'group') {
     if (isInGroup) errors.push(['type', 'a security group cannot contain another one'])
+
     for (const key of Object.keys(rule).filter((name) => !GROUP_RULE_KEYS.has(name))) {
       errors.push([key, 'cannot be used with the direction group'])
     }
@@ -111,13 +116,16 @@ function ruleErrors(rule: Row, base: string, macros: ReadonlySet<string>): [stri
   }
 
   if (macro !== undefined && !macros.has(macro.toLowerCase())) errors.push(['macro', 'unknown macro'])
+
   for (const key of ['dport', 'sport', 'icmp-type']) {
     if (rule[key] !== undefined && proto === undefined) errors.push([key, 'needs a protocol'])
   }
+
   if (iface !== undefined && isInGroup) errors.push(['iface', 'cannot be used in a security group'])
   if (iface !== undefined && base.includes('{vmid}') && !/^net\d+$/.test(iface)) {
     errors.push(['iface', 'must be a network device of the guest, such as net0'])
   }
+
   return errors
 }
 

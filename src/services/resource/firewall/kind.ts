@@ -33,6 +33,7 @@ const FIREWALL_KIND: ResourceKind = {
     if (path.startsWith('/cluster/firewall/')) {
       return group === undefined || (rename ?? group) === group ? [CLUSTER] : 'all'
     }
+
     const [, node, vmid] = /^\/nodes\/([^/]+)(?:\/(?:qemu|lxc)\/(\d+))?\/firewall\//.exec(path) ?? []
     if (node === undefined) return []
     return [vmid === undefined ? `node/${node}` : `guest/${vmid}`]

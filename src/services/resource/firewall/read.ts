@@ -57,6 +57,7 @@ export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner 
   if (id === CLUSTER) {
     return okAsync({id, title: id, place: {base: '/cluster/firewall', values: {}}, items: ['alias', 'ipset', 'group']})
   }
+
   if (id.startsWith('node/')) {
     const place = {base: '/nodes/{node}/firewall', values: {node: name}}
     return isMember(reader, name).map((exists) => (exists ? {id, title: id, place, items: []} : undefined))
@@ -105,6 +106,7 @@ export function readFirewall(
   return safeTry(async function* () {
     const owner = yield* findOwner(reader, id)
     if (owner === undefined) return ok(undefined)
+
     const base = fillPath(owner.place.base, owner.place.values)
     const parts = yield* ResultAsync.combine([
       ...(selection.hasType('option') ? [readOptions(reader, base)] : []),

@@ -50,8 +50,10 @@ export function brokenReferences(change: Edit, context: Context): ResultAsync<As
 /** Checks the references that a change adds. */
 async function missingTargets({id, keys, settings}: Edit, context: Context): Promise<Assessment> {
   if (keys.every((key) => referencesIn(key, settings[key]).length === 0)) return {}
+
   const [own, cluster] = await Promise.all([statesOf(id, context), statesOf(CLUSTER, context)])
   if (own === undefined || cluster === undefined) return {}
+
   const refusals: Refusal[] = []
   const warnings: string[] = []
   for (const {key, target} of newlyMissing(own, cluster).filter((missing) => keys.includes(missing.key))) {
@@ -70,9 +72,11 @@ function usesOfRemoved({id, keys, settings}: Edit, context: Context): ResultAsyn
   const removed = keys.filter((key) => settings[key] === undefined && key.includes(':'))
   return safeTry(async function* () {
     if (removed.length === 0) return ok({})
+
     const {gaps, ids} = id === CLUSTER ? yield* listFirewalls(context.reader) : {gaps: [], ids: [id]}
     const firewalls = new Map<string, States | undefined>(id === CLUSTER ? await vnetFirewalls(context.reader) : [])
     for (const user of ids) firewalls.set(user, await statesOf(user, context))
+
     const cluster = firewalls.get(CLUSTER) ?? (await statesOf(CLUSTER, context)) ?? EMPTY
 
     const refusals = removed.flatMap((key): Refusal[] => {
@@ -80,6 +84,7 @@ function usesOfRemoved({id, keys, settings}: Edit, context: Context): ResultAsyn
         usersOf(key, id === CLUSTER ? cluster : own, own, cluster).map((setting) => userName(user, setting)),
       )
       if (users.length === 0) return []
+
       const hint = 'Keep it, or remove the rules and IP set members that refer to it'
       return [{key, failure: failure('refused', `${nameOf(key)} is still used by ${users.join(', ')}`, {hint})}]
     })
@@ -98,8 +103,10 @@ function usersOf(item: string, owner: States, own: States, cluster: States): str
   const isLost = (reference: Reference): boolean => {
     const before = resolve(reference, own, cluster, 'before')
     if (before?.owner !== owner || before.key !== item) return false
+
     const after = resolve(reference, own, cluster, 'after')
     if (after === undefined) return true
+
     // The item may move to another firewall, but a different item with the same name must not take over unnoticed.
     const other = after.owner.before[after.key]
     return other !== undefined && canonicalItem(item, other) !== canonicalItem(item, owner.before[item])
@@ -132,8 +139,10 @@ function userName(firewall: string, key: string): string {
 /** @returns undefined if the firewall cannot be read */
 async function statesOf(id: string, {changes, reader}: Context): Promise<States | undefined> {
   if (changes.some((other) => other.action === 'delete' && id === `guest/${other.id}`)) return EMPTY
+
   const read = await readFirewall(reader, id)
   if (read.isErr()) return undefined
+
   const before = read.value?.settings ?? {}
   const change = changes.find((other) => other.kind === 'firewall' && other.id === id)
   const patch = change?.keys.map((key) => [key, change.settings[key] ?? null] as const) ?? []

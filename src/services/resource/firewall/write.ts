@@ -26,12 +26,14 @@ export function writeFirewalls(changes: readonly Change[], {reader, wait}: Write
     for (const change of changes) {
       const owner = yield* findOwner(reader, change.id)
       if (owner === undefined) return fail('not-found', `cannot change firewall ${change.id}: its owner does not exist`)
+
       steps.push(...stepsOf(change, owner.place))
     }
 
     for (const step of inPhases(steps)) {
       const what = `update firewall ${step.owner}`
       if (wait.signal?.aborted === true) return fail('interrupted', `interrupted during the step "${what}"`)
+
       wait.onStep?.({text: what})
       const digest = yield* digestFor(step, reader.fresh())
       const request = requestOf(reader, step, typeof digest === 'string' ? {digest} : {})

@@ -34,6 +34,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1')) {
       return err(privilegedRefusal())
     }
+
     const warnings = variableWarnings(change)
     if (change.settings['lxc'] !== undefined) warnings.push(rawLinesWarning(change, document['node']))
     if (!hasSource(document)) {
@@ -42,6 +43,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       if (isContainer && change.settings['rootfs'] === undefined) {
         return fail('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'})
       }
+
       const inherited = isContainer ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const {objections, refusals} = yield* checkSettings(change, node, inherited, context)
       const missing = await missingFiles(change, node, context)
@@ -112,6 +114,7 @@ async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promi
   if (undoOf !== undefined) {
     return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
   }
+
   const sources = typeOf(change) === 'qemu' ? 'template, iso or image' : 'template or oci'
   const hint =
     restore === undefined

@@ -163,21 +163,27 @@ function impossible({keys, settings: after}: Change, {guest, settings: before}: 
     if (key === 'unprivileged') {
       return refuse('cannot be changed', 'Restore a backup of the container with the other setting')
     }
+
     if (key === 'lxc') {
       return refuse('cannot be changed through the API', `Edit /etc/pve/lxc/${guest.vmid}.conf on node ${guest.node}`)
     }
+
     if (key === 'template' && after[key] !== '1') {
       return refuse('a template cannot become a guest again', 'Create a full clone of it instead')
     }
+
     if (guest.type === 'lxc' && isRemoved && /^(?:hostname|memory|rootfs)$/.test(key)) {
       return refuse('cannot be removed from a container', 'Set a value, or omit the key')
     }
+
     if (isProtected && isSlot(guest.type, key) && (isRemoved || (guest.type === 'lxc' && !isOnlyResized(key)))) {
       return refuse('cannot be changed while the guest is protected', 'Set protection: false')
     }
+
     if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512)) {
       return refuse('leaves less memory than the minimum for ballooning', 'Lower balloon, or raise memory')
     }
+
     return []
   })
 
@@ -234,6 +240,7 @@ async function storageRefusals(
   const {format = 'raw', sizeBytes = 0, storage} = wanted ?? {}
   if (storage === undefined || (!isNew && growTo === undefined)) return []
   if (changes.some(({id, kind}) => kind === 'storage' && id === storage)) return []
+
   const checked = await reader.pve.service(StorageCheck).require({
     node: guest.node,
     storage,
@@ -279,11 +286,13 @@ async function referenceRefusals(
  */
 function bootRefusals({desired, keys, settings}: Change, state: GuestState, others: readonly Refusal[]): Refusal[] {
   if (desired.patch(state.settings)['boot'] === undefined) return []
+
   const kept = others.map(({closest, key = ''}) => [key, closest ?? state.settings[key] ?? null] as const)
   const after: Settings = applyPatch(settings, Object.fromEntries(kept))
   const devices = parsePropertyString(textOf(after['boot'])).get('order')?.split(';') ?? []
   const missing = devices.filter((key) => after[key] === undefined && (keys.includes('boot') || keys.includes(key)))
   if (missing.length === 0) return []
+
   const rest = devices.filter((key) => !missing.includes(key))
   const cause = failure('invalid-parameter', `lists ${missing.join(' and ')}, which the VM will not have`, {
     hint: 'Remove it from the boot order',
@@ -293,6 +302,7 @@ function bootRefusals({desired, keys, settings}: Change, state: GuestState, othe
 
 function sideEffects({keys, secrets, settings}: Change, {guest, settings: before}: GuestState): string[] {
   if (guest.type === 'lxc') return secrets.length === 0 ? [] : ['the password of a container only applies at creation']
+
   const warnings: string[] = []
   const changesData = secrets.length > 0 || keys.some(isCloudInitKey)
   // The instance ID is a hash of the user and network data, which contain the name and the MAC addresses (qemu-server, Cloudinit.pm).
@@ -307,8 +317,10 @@ function sideEffects({keys, secrets, settings}: Change, {guest, settings: before
   } else if (changesId && !guest.template) {
     warnings.push('cloud-init will run again at the next start, and create new SSH host keys')
   }
+
   if (keys.includes('bios') && settings['bios'] === 'ovmf' && settings['efidisk0'] === undefined) {
     warnings.push('without disks.efidisk0, the VM loses its UEFI settings at every stop')
   }
+
   return warnings
 }

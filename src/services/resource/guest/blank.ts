@@ -52,6 +52,7 @@ export function nodeForBlank(change: Change, {reader}: PlanContext): ResultAsync
     const resources = yield* reader.once(resourcesOf)
     const node = String(document['node'] ?? 'auto')
     if (node !== 'auto') return checkNode(node, id, resources).map(() => node)
+
     const content = typeOf(change) === 'qemu' ? ('images' as const) : ('rootdir' as const)
     const storages = disksOf(typeOf(change), settings).flatMap(({source, storage}) =>
       source === 'external' || storage === undefined ? [] : [{storage, content}],
@@ -68,10 +69,12 @@ export async function missingFiles(change: Change, node: string, context: PlanCo
   const type = typeOf(change)
   const resources = await reader.once(resourcesOf)
   if (resources.isErr()) return [{failure: resources.error}]
+
   const files = disksOf(type, settings).filter(({source}) => source === 'external')
   const refusals: Refusal[] = []
   for (const {key, volume} of [...files, {key: 'hookscript', volume: textOf(settings['hookscript'])}]) {
     if (storageOf(volume) === undefined) continue
+
     const found = await reader.pve.service(VolumeFinder).nodesWith(volume, resources.value, node)
     if (found.isErr()) refusals.push({key, failure: found.error})
   }
@@ -108,6 +111,7 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
     if (type === 'lxc' && (created.error.upid === undefined || created.error.kind === 'task-failed')) {
       warnOnFailure(await removeEmptyArchive(pve, node, wait), `delete the empty archive on ${node}`, wait)
     }
+
     return err(created.error)
   })
 }

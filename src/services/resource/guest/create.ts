@@ -104,6 +104,7 @@ export function waitsForOthers(cause: Failure, needs: unknown, {changes}: PlanCo
     if ((kind === 'vm' || kind === 'lxc') && !isOn(document['isTemplate'])) return false
     return words.has(id) || words.has(String(document['name']))
   }
+
   // A container template that does not exist yet is mistaken for a template file, which cannot have linked clones.
   const isMissing = MISSING.has(cause.kind) || cause.details?.field === 'linked'
   return isMissing && changes.some(isNeeded)
@@ -142,6 +143,7 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
       failAsync('usage', 'guests cannot be created from a template or an image here')
     )
     if ('hardware' in request) return withVmDevices(request, desired).map((all) => bind(VMS, all))
+
     const resources = yield* pve.repository(Inventory).current({type: 'lxc'})
     const isClone = CONTAINERS.templateToClone?.(request, resources) !== undefined
     return withContainerDevices(request, desired, isClone).map((all) => bind(CONTAINERS, all))

@@ -39,6 +39,7 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
     const jobs = await reader.once(jobsOf)
     const planned = await planDeletion(guest, jobs, reader.pve)
     if (planned.isErr() && !isDeletedWithClones(planned.error, context)) return err(planned.error)
+
     const backup = yield* requireBackup(guest, config, context)
 
     const volumes = volumesToDelete(guest, config).map(({volume}) => volume)

@@ -48,6 +48,7 @@ const CHANGING = /^(?:config|move_disk|move_volume|resize|snapshot\/[^/]+\/rollb
 function touchedGuests(type: GuestType, {parameters, path}: EntryRequest): string[] {
   const named = (parameter: string) => parseTags(String(parameters[parameter] ?? ''))
   if (/^\/pools(?:\/|$)/.test(path)) return named('vms')
+
   const [match, vmid, action = ''] = new RegExp(`^/nodes/[^/]+/${type}(?:/(\\d+)(?:/(.*))?)?/?$`).exec(path) ?? []
   if (match === undefined) return []
   if (vmid === undefined) return named('vmid')
@@ -57,6 +58,7 @@ function touchedGuests(type: GuestType, {parameters, path}: EntryRequest): strin
 
 function notesAbout(type: GuestType, {document, isAbsent}: Desired, {identity, settings}: Resource): string[] {
   if (isAbsent) return []
+
   const {diskSize, node = 'auto'} = document
   const notes = ['disks', 'rootfs', 'mounts', 'nets']
     .filter((key) => document[key] !== undefined && !isDocument(document[key]))
@@ -67,8 +69,10 @@ function notesAbout(type: GuestType, {document, isAbsent}: Desired, {identity, s
   if (node !== 'auto' && node !== identity['node']) {
     notes.push(`is on ${String(identity['node'])}, not on ${String(node)}; node only applies at creation`)
   }
+
   if (diskSize !== undefined && mainDisk(type, settings) === undefined) {
     notes.push('diskSize is not compared, because the boot disk is not known. Set the size under disks')
   }
+
   return notes
 }

@@ -143,6 +143,7 @@ function create(change: Change, context: WriteContext): ResultAsync<void, Failur
     const vmid = yield* hasSource(desired.document) ? createFromSource(change, context) : createBlank(change, context)
     const completed = await complete(String(vmid), desired, context)
     if (completed.isOk()) return completed
+
     const isRejected = completed.error.kind === 'invalid-parameter' && !adoptsVolume(vmid, change.settings)
     if (!isRejected && !isOn(desired.document['rmOnFailure'])) return completed
 
@@ -162,6 +163,7 @@ function complete(id: string, desired: Desired, earlier: WriteContext): ResultAs
   return safeTry(async function* () {
     const guest = yield* requireGuest(reader, id)
     if (isBlank && guest.type === 'lxc') yield* removeEmptyArchive(reader.pve, guest.node, wait)
+
     const exact = isBlank ? withoutAdditions(guest.type, desired) : {}
     yield* configureGuest(guest, {patch: (present) => ({...writable(desired, present), ...exact})}, context)
     if (isOn(start) || state === 'running') yield* setPower('start', guest, context)

@@ -37,6 +37,7 @@ function indexOf(reader: ClusterReader, isWanted: (guest: Guest) => boolean): Re
     const listOf = ({node, type}: Guest) => {
       const isOffline = nodes.some((other) => other.node === node && other.status === 'offline')
       if (isOffline) return failAsync<readonly Guest[]>('node-offline', `node ${node} is offline`)
+
       const list = lists.get(`${node}/${type}`) ?? reader.pve.repository(GuestRepository).list(node, type)
       lists.set(`${node}/${type}`, list)
       return list
@@ -50,6 +51,7 @@ function indexOf(reader: ClusterReader, isWanted: (guest: Guest) => boolean): Re
       if (now === undefined) unreachable.set(vmid, listed.isErr() ? listed.error : justLeft(guest))
       return now === undefined ? guest : {...now, ...defined({haState, pool})}
     }
+
     const guests = await Promise.all(reported.filter(isWanted).map(refresh))
     return {guests: guests.sort((a, b) => a.vmid - b.vmid), unreachable}
   })

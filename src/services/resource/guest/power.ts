@@ -41,12 +41,14 @@ export function setPower(
 export function restartGuest(guest: Guest, {reader: {pve}, wait}: WriteContext): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     if (guest.status === 'stopped') return ok(undefined)
+
     yield* pve.service(PowerService).power('reboot', guest, {}, wait)
     // The reboot task of a VM ends with the shutdown. Another task starts the VM again.
     const isRunning = async () => {
       const status = await pve.repository(GuestRepository).status(guest)
       return status.unwrapOr('') === 'running' ? ok(undefined) : undefined
     }
+
     return until<Result<void, Failure>>(
       isRunning,
       pollingOptions(wait, pve.clock, pollDelay, `the start of ${guestLabel(guest)}`),

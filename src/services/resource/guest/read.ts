@@ -93,6 +93,7 @@ export function readGuest(
     if (pool !== undefined && guest.pool === undefined) {
       yield* reader.requireAudit(pool === null ? '/pool' : `/pool/${textOf(pool)}`, ['Pool.Audit'])
     }
+
     const {node, vmid} = guest
     const name = textOf(settings[type === 'qemu' ? 'name' : 'hostname']) || undefined
     return ok({

@@ -107,6 +107,7 @@ function disksIn(type: GuestType, settings: Settings): SlotDisk[] {
 
 function netsIn(settings: Settings, {document}: Desired): {nets?: NetSpec[]; netless?: boolean} {
   if (!isDocument(document['nets'])) return {}
+
   const slots = Object.keys(settings).filter(isNetKey).sort(byName)
   return {nets: slots.map((slot) => parseNet(settings[slot]).set('slot', slot)), netless: slots.length === 0}
 }
@@ -117,6 +118,7 @@ function specOf(disk: SlotDisk, defaultBytes: number | undefined): Result<DiskSp
   if (sizeBytes === undefined) {
     return fail('usage', `the new disk ${slot} has no size`, {hint: 'Add the key "size" to the disk'})
   }
+
   return ok({source: {kind: 'new', sizeBytes}, slot, options, ...defined({storage})})
 }
 

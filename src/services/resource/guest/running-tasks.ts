@@ -26,11 +26,13 @@ export async function awaitGuestTasks(pve: Pve, options: WaitOptions): Promise<R
       ({state, type, upid}) => state === 'running' && GUEST_TASKS.test(type) && upid.endsWith(`:${login?.name}:`),
     )
     if (running.length === 0) return ok(undefined)
+
     // The tasks of a node that has failed stay listed as running.
     const resources = await pve.repository(Inventory).resources('node')
     const online = resources.map(({nodes}) => nodes.filter(({status}) => status === 'online')).unwrapOr([])
     const task = running.find((other) => online.some(({node}) => node === other.node))
     if (task === undefined) return ok(undefined)
+
     options.onStep?.({text: `waiting for the task ${task.type} on ${task.node}`})
     return undefined
   }

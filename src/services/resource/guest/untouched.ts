@@ -42,6 +42,7 @@ export function isUntouched(
     const {guests, nodes} = yield* pve.repository(Inventory).current({})
     const lists = yield* ResultAsync.combine(nodes.map(({node}) => tasksOf(node)))
     if (guest.status !== 'stopped' || lists.some((list) => list.length === MAX_TASKS)) return ok(false)
+
     const tasks = lists.flat()
     const own = sinceLastDeletion(tasks.filter(({id}) => id === String(guest.vmid)))
     // The ID of a task that reassigns a disk is `100-scsi1>105-scsi0`.

@@ -66,6 +66,7 @@ export function configureGuest(
     if (slots.length > 0 && keys.includes('protection') && wanted['protection'] !== '1') {
       state = yield* sendSettings(['protection'], wanted, state, canonical, context)
     }
+
     // Move and resize disks before setting their options, because a pending value would keep the old volume and size.
     for (const key of slots) state = yield* moveAndGrow(key, wanted, state, context)
 
@@ -91,6 +92,7 @@ export function configureGuest(
     if (keys.includes('template') && wanted['template'] === '1') {
       yield* (yield* reader.pve.service(TemplateService).plan(guest)).apply(wait)
     }
+
     return ok(undefined)
   })
 }
@@ -111,6 +113,7 @@ export function valueToSend(key: string, wanted: Settings, {config, guest, runni
   }
 
   if (disk?.keepsData !== true || disk.present === undefined || disk.wanted === undefined) return textOf(wanted[key])
+
   // Resizing does not update a pending value.
   const inEffect = diskIn(running, key)
   return withVolumeOf(inEffect?.volume === disk.present.volume ? inEffect : disk.present, disk.wanted)
@@ -157,6 +160,7 @@ function sendSettings(
   password?: Secret,
 ): ResultAsync<GuestState, Failure> {
   if (keys.length === 0 && password === undefined) return okAsync(state)
+
   const {guest, pending, running} = state
   const {pve} = context.reader
   // The marker in the notes stays, even if the description is removed.

@@ -21,6 +21,7 @@ export const ROLE_KIND: ResourceKind = new ConfigResource(ROLE, {
     if (change.action === 'create' && /^PVE/i.test(change.id)) {
       return refuse('names that start with PVE are reserved', 'Choose another name')
     }
+
     return assessOwnRole(change, context)
   },
 })
@@ -33,6 +34,7 @@ const comment = settingField('comment', TEXT, 'Free-text comment.')
 /** Refuses two default realms. The server allows only one, so every run would move the default back and forth. */
 function assessDefault({id, keys, settings}: Change, {described = []}: PlanContext): Assessment {
   if (!keys.includes('default') || !isOn(settings['default'])) return {}
+
   const rival = described.find(
     (other) => other.kind === 'realm' && other.id !== id && !other.isAbsent && isOn(other.patch({})['default']),
   )

@@ -81,6 +81,7 @@ function subjectsField(type: SubjectType, pattern: RegExp, example: string): Fie
     description: `The roles of each ${type} on this path. Write {role: NAME, propagate: false} for a role that does not apply below it.`,
     toFile(key, value) {
       if (!key.startsWith(prefix)) return undefined
+
       const roles = grantsOf('', {[key]: value})
       const items = roles.map((grant) => (grant.propagates ? grant.role : {role: grant.role, propagate: false}))
       return {[key.slice(prefix.length)]: items}
@@ -89,6 +90,7 @@ function subjectsField(type: SubjectType, pattern: RegExp, example: string): Fie
       if (!isDocument(value)) {
         return Object.fromEntries(Object.keys(present).flatMap((key) => (key.startsWith(prefix) ? [[key, null]] : [])))
       }
+
       const entries = Object.entries(value).map(([subject, roles]) => [prefix + subject, itemsOf(roles).map(roleToApi)])
       return Object.fromEntries(entries) as Patch
     },
@@ -175,6 +177,7 @@ export const ACL_KIND: ResourceKind = {
     const removed = before.filter((b) => !after.some((a) => isSameRow(a, b)))
     return safeTry(async function* () {
       for (const grant of added) yield* repository.change(grant, false)
+
       for (const grant of removed) yield* repository.change(grant, true)
       return ok(undefined)
     })

@@ -72,6 +72,7 @@ export class ConfigResource extends EntryResource {
       const [name = ''] = Object.entries(this.entry.fields).find(([, {api}]) => api === key) ?? []
       const value = document[name]
       if (isDocument(value) || !revealsSecret(mask, value)) return []
+
       const remedy = `write ${MASK} instead, and provide the secret with ${sourcesOf(mask)}`
       return [{path: [name], message: 'contains a secret', remedy}]
     })
@@ -164,6 +165,7 @@ export class ConfigResource extends EntryResource {
   private assessMasks(change: Change, row: Values): Assessment {
     const {action, keys, present, secrets, settings} = change
     if (action === 'delete') return {}
+
     const given = new Set(secrets.map(({key}) => key))
     const missing = this.filled(change, row, {}).filter(([key, value]) => value === undefined && !given.has(key))
     const isLost = (key: string) =>

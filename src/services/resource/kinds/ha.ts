@@ -144,6 +144,7 @@ function assessResource(change: Change, context: PlanContext) {
   const {action, id, keys, settings} = change
   const {reader} = context
   if (action === 'delete') return {}
+
   const [prefix, vmid = ''] = id.split(':')
   const state = action === 'create' || keys.includes('state') ? (settings['state'] ?? 'started') : undefined
   const hasRules = compareReleases(reader.api.release, '9.0') >= 0
@@ -219,6 +220,7 @@ export const HA_RULE_STAGE: Stage = {
       for (const action of ['delete', 'update', 'create']) {
         for (const change of changes.filter((planned) => planned.action === action)) yield* write(change)
       }
+
       return ok(undefined)
     }),
 }

@@ -67,6 +67,7 @@ const ROOT_ONLY = ['dumpdir', 'script', 'tmpdir']
 /** @param row the job as the API returns it */
 function assessRetention({present, settings}: Change, {changes, reader}: PlanContext, row: Values) {
   if (present === undefined) return okAsync<Assessment, Failure>({})
+
   const storages = changes.filter(({kind}) => kind === 'storage')
   const planned = new Map(storages.map((storage) => [storage.id, storage.settings]))
   const before = jobFrom({...present.settings, 'next-run': row['next-run']})
@@ -76,6 +77,7 @@ function assessRetention({present, settings}: Change, {changes, reader}: PlanCon
 function assessBackupJob(change: Change, context: PlanContext, row: Values) {
   const {action, id, keys, present, settings} = change
   if (action === 'delete') return {}
+
   const selects = isOn(settings['all']) || 'vmid' in settings || 'pool' in settings
   const command = (key: string) =>
     runOn(
@@ -144,6 +146,7 @@ function assessReplication({action, id, settings}: Change, {reader}: PlanContext
   if (action === 'delete') {
     return okAsync({destructive: true, irreversible: ['the replicated disks must be copied again']})
   }
+
   if (action !== 'create') return okAsync({})
   return safeTry(async function* () {
     const isBeingRemoved = (yield* reader.rows(REPLICATION.path)).some((row) => row['id'] === id)

@@ -60,6 +60,7 @@ export const NOTIFICATION_TARGET_KIND: ResourceKind = new ConfigResource(
       if (action === 'create' && type === 'gotify' && !secrets.some(({key}) => key === 'token')) {
         return refuse('is required', 'Add tokenFile, tokenEnv or tokenCommand', 'token')
       }
+
       const isMail = type === 'sendmail' || type === 'smtp'
       const hasRecipient = 'mailto' in settings || 'mailto-user' in settings
       return isMail && !hasRecipient ? refuse('has no recipient', 'Set "to" or "toUser"') : {}

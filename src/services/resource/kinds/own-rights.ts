@@ -130,6 +130,7 @@ export function assessOwnLogin(change: Change, context: PlanContext): ResultAsyn
     const login = yield* loginOf(context.reader)
     if (id !== login && id !== userOf(login)) return ok({})
     if (action === 'delete') return ok(refuseLoss(login))
+
     const expiresAt = Number(settings['expire'] ?? 0) * 1000
     const losses = {
       enable: settings['enable'] === '0',
@@ -149,6 +150,7 @@ function losesByGroups({present, settings}: Change, context: PlanContext): Resul
   return safeTry(async function* () {
     const grants = yield* allGrants(context.reader)
     if (grants.some((grant) => isMember(present?.settings, grant) && !isMember(settings, grant))) return ok(true)
+
     for (const {path} of grants.filter((grant) => !isMember(present?.settings, grant) && isMember(settings, grant))) {
       const onPath = grants.filter((grant) => grant.path === path && isMember(settings, grant))
       if (yield* narrows(onPath, context)) return ok(true)

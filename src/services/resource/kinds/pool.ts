@@ -66,6 +66,7 @@ class PoolResource extends ConfigResource {
   override write(change: Change, context: WriteContext): ResultAsync<void, Failure> {
     const {action, id, keys, present, settings} = change
     if (action === 'create') return super.write(change, context)
+
     const pools = context.reader.pve.repository(PoolRepository)
     const before = splitList(present?.settings['storage'])
     const after = action === 'delete' ? [] : splitList(settings['storage'])

@@ -75,6 +75,7 @@ export function fingerprintsOf(area: Area, reader: ClusterReader): ResultAsync<F
     for (const resource of yield* area.resources(reader)) {
       all.set(keyOf(resource), yield* fingerprintOf(area, resource, resource.settings, reader))
     }
+
     return ok(all)
   })
 }
@@ -163,6 +164,7 @@ export function stagedByOthers({node}: Area, items: readonly StagedItem[]): Fail
       details: {changes},
     })
   }
+
   const message = `${node} has staged network changes that are not part of this plan, and would take effect too`
   return failure('conflict', message, {
     hint: prose`Review and apply them: ${homelab`proxmox network apply --node ${node}`}. To discard them: ${homelab`proxmox network revert --node ${node}`}`,

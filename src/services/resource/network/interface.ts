@@ -88,6 +88,7 @@ class InterfaceResource extends EntryResource {
           .replaceAll(/[^\S\n]+$/gm, '')
           .trim()
       }
+
       if (key === 'bridge_vids') return splitList(value ?? IMPLICIT[key]).join(' ')
       return canonical(key, value === undefined ? undefined : normalizeValue(key, value))
     })
@@ -174,6 +175,7 @@ export function nodeArea(node: string): Area {
  */
 function normalizeValue(key: string, value: Value): Value {
   if (Array.isArray(value) && key.startsWith('options')) return value.map(hideInRawLine)
+
   const words = String(value).trim().split(/\s+/)
   if (key === 'ovs_options' && words.every((word) => word.includes('='))) return words.sort().join(' ')
   return PORT_KEYS.includes(key) ? [...new Set(splitList(value))].sort().join(' ') : value

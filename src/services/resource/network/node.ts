@@ -51,6 +51,7 @@ export const NODE_KIND: ResourceKind = {
       for (const request of requestsFor(change, reader)) {
         yield* reader.pve.repository(EntryRepository).sendRequest(`change the node ${change.id}`, request)
       }
+
       return ok(undefined)
     }),
   touchedBy: ({path}) => ['config', 'dns', 'time'].flatMap((end) => matchPath(`/nodes/{node}/${end}`, path) ?? []),
@@ -87,6 +88,7 @@ export function missingNode(reader: ClusterReader, node: string): ResultAsync<As
 function read(reader: ClusterReader, id: string): ResultAsync<Resource | undefined, Failure> {
   return safeTry(async function* () {
     if (!(yield* isMember(reader, id))) return ok(undefined)
+
     const get = (end: string) => reader.object(`/nodes/${id}/${end}`)
     const [{digest, ...config}, dns, time] = yield* ResultAsync.combine([get('config'), get('dns'), get('time')])
     const nameserver = SERVERS.flatMap((key) => dns[key] ?? []).join(' ')
@@ -113,11 +115,13 @@ function assess(change: Change, reader: ClusterReader): ResultAsync<Assessment, 
   if (splitList(settings['nameserver']).length > SERVERS.length) {
     errors.push(['nameserver', 'a node has at most three DNS servers'])
   }
+
   // `Intl` also accepts offsets and names in lower case, which the server does not.
   const zone = String(settings['timezone'] ?? '')
   if (keys.includes('timezone') && !(/^[A-Z][\w+-]*(\/[A-Z][\w+-]*)*$/.test(zone) && isTimeZone(zone))) {
     errors.push(['timezone', 'must be the name of a time zone, such as Europe/Vienna or UTC'])
   }
+
   const refusals = errors.map(([key, reason]): Refusal => ({
     key: SERVERS.includes(key) ? 'nameserver' : key,
     failure: failure('invalid-parameter', reason),

@@ -94,6 +94,7 @@ class StagedSdnEntry extends SdnEntry {
 
   staged(reader: ClusterReader): ResultAsync<StagedItem[], Failure> {
     if (!this.isSupported(reader)) return okAsync([])
+
     const prefixes = this.options.owner?.list(reader).map(({ids}) => ids.map((id) => `${id}/`)) ?? okAsync([''])
     return prefixes
       .andThen((all) => ResultAsync.combine(all.map((prefix) => this.stagedIn(reader, prefix))))
@@ -182,6 +183,7 @@ function readSdn(reader: ClusterReader): ResultAsync<readonly Resource[], Failur
 /** Finds SDN objects that use a deleted object but are not in any file. The engine already checks those that are. */
 function undescribedUsers(change: Change, {described = [], reader}: PlanContext): ResultAsync<Refusal[], Failure> {
   if (change.action !== 'delete') return okAsync([])
+
   const known = new Set(described.map(keyOf))
   const isUser = ({id, kind, settings}: Resource) =>
     STAGED_KINDS.some(

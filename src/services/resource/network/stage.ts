@@ -65,6 +65,7 @@ async function run(
     for (const staging of waiting) {
       for (const step of staging.area.steps(staging.changes)) yield* writeStep(staging, step, context, write)
     }
+
     for (const staging of waiting.slice()) {
       yield* finish(staging, context)
       waiting.shift()
@@ -75,6 +76,7 @@ async function run(
   for (const staging of waiting) {
     ignoreFailure(await takeBack(staging, context, write), 'the record lets the next run resume')
   }
+
   return result
 }
 
@@ -88,12 +90,14 @@ function begin(area: Area, changes: readonly Change[], context: WriteContext): R
     const staging = {area, changes, record: undefined, written: new Map()}
     const {items, owner} = yield* claimOn(area, context)
     if (owner === 'others') return context.undoOf === undefined ? err(stagedByOthers(area, items)) : ok(staging)
+
     const stored = context.staged?.get(areaKey(area))
     const earlier = owner === 'us' ? stored : undefined
     let record = earlier ?? emptyRecord(yield* fingerprintsOf(area, context.reader))
     for (const other of area.rewritten?.(yield* area.resources(context.reader)) ?? []) {
       record = withState(record, keyOf(other), yield* fingerprintOf(area, other, other.settings, context.reader))
     }
+
     return ok({...staging, record: {...record, planned: changes.map(keyOf), reloadFailed: stored?.reloadFailed}})
   })
 }
@@ -103,12 +107,14 @@ function writeStep(staging: Staging, {change, patch}: Step, context: WriteContex
   const {area, written} = staging
   const remember = (key: string, fingerprint: string): void => {
     if (staging.record === undefined) return
+
     staging.record = withState(staging.record, key, fingerprint)
     context.staged?.set(areaKey(area), staging.record)
   }
 
   return safeTry(async function* () {
     if (change.action === 'finish') return ok(undefined)
+
     const present = written.has(change) ? written.get(change) : change.present
     const final = change.action === 'delete' ? undefined : change.settings
     const expected = patch === undefined ? final : applyPatch(present?.settings ?? {}, patch)
@@ -145,6 +151,7 @@ function finish({area, record}: Staging, context: WriteContext): ResultAsync<voi
       if (area.node !== '') yield* reader.pve.repository(PendingRepository).revert(area.node)
     } else if (record !== undefined) {
       if (!explains(record, yield* fingerprintsOf(area, reader))) return err(stagedByOthers(area, items))
+
       for (const other of yield* area.alsoApplied(reader)) {
         const foreign = yield* other.staged(reader)
         if (foreign.length > 0) return err(stagedByOthers(other, foreign))
@@ -152,6 +159,7 @@ function finish({area, record}: Staging, context: WriteContext): ResultAsync<voi
 
       const reloaded = await reload(area, context)
       if (reloaded.isErr() && reloaded.error.kind === 'task-failed') await recordFailedReload(area, record, context)
+
       yield* reloaded
     }
 
@@ -169,12 +177,14 @@ async function recordFailedReload(area: Area, record: StagedRecord, {reader, sta
 
 async function reload({node, pending}: Area, {reader: {pve}, undoOf, wait}: WriteContext) {
   if (wait.signal?.aborted === true) return fail('interrupted', 'interrupted before the network was reloaded')
+
   wait.onStep?.({text: node === '' ? 'apply the SDN' : `reload the network of ${node}`})
   for (let attempt = 1; ; attempt++) {
     const applied = await pve.service(PendingService).apply(pending, node, wait)
     // Retry during an undo, because its reload fails while the node is still reloading for the original change.
     const mayRetry = undoOf !== undefined && attempt < RELOAD_ATTEMPTS
     if (applied.isOk() || applied.error.kind !== 'task-failed' || !mayRetry) return applied
+
     await pve.clock.sleep(PAUSE_MS)
   }
 }

@@ -46,12 +46,14 @@ export const accessAclRoutes: Routes = {
     if (path === undefined || (!removes && !VALID_PATHS.test(path))) {
       return paramError({path: `invalid ACL path '${given}'`})
     }
+
     const propagate = call.flag('propagate') ?? true
     underLock('ACL update failed', () => {
       const entries = call.list('roles').flatMap((roleid) => {
         if (!call.world.access.roles.has(roleid) && !call.world.store.of('roles').has(roleid)) {
           die(`role '${roleid}' does not exist`)
         }
+
         checkDelegation(call, path, roleid, removes)
         return [
           ...groups.map((ugid) => ({path, type: 'group' as const, ugid, roleid, propagate})),
@@ -60,6 +62,7 @@ export const accessAclRoutes: Routes = {
         ]
       })
       for (const entry of entries) checkSubject(call, entry)
+
       for (const entry of entries) {
         if (removes) call.world.store.of('acl').delete(aclKey(entry))
         // root@pam always has all privileges, so user.cfg does not store its entries
@@ -73,10 +76,12 @@ export const accessAclRoutes: Routes = {
 /** Without Permissions.Modify, a caller can only pass on its own privileges (`update_acl` in pve-access-control). */
 function checkDelegation(call: Call, path: string, roleid: string, removes: boolean): void {
   if (call.has(path, 'Permissions.Modify')) return
+
   const refusal = `Cannot ${removes ? 'remove' : 'add'} role '${roleid}' - requires 'Permissions.Modify'`
   if (!call.has(path, ...rolePrivileges(call.world.access.roles, call.world.store.of('roles'), roleid))) {
     paramError({role: `${refusal} or superset of privileges.`})
   }
+
   if (roleid === 'NoAccess') paramError({role: refusal})
 }
 
@@ -84,6 +89,7 @@ function checkSubject({world: {store}}: Call, {type, ugid}: AclRecord): void {
   if (type === 'group' && !store.of('groups').has(ugid)) die(`group '${ugid}' does not exist`)
   if (type === 'user' && !store.of('users').has(ugid)) die(`user '${ugid}' does not exist`)
   if (type !== 'token') return
+
   const {userid, tokenid} = splitAuthuser(ugid)
   if (!store.of('users').has(userid)) die(`no such user ('${userid}')`)
   if (!store.of('tokens').has(ugid)) die(`no such token '${tokenid}' for user '${userid}'`)

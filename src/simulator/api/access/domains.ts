@@ -29,11 +29,13 @@ export const accessDomainsRoutes: Routes = {
       if (call.world.store.of('domains').has(realm)) die(`domain '${realm}' already exists`)
       if (realm === 'pam' || realm === 'pve') die(`unable to use reserved name '${realm}'`)
       if (type === 'pam' || type === 'pve') die(`unable to create builtin type '${type}'`)
+
       const config = sectionValues(call.params, 'realm', 'type', ...SECRET)
       checkOptions(type, config)
       for (const option of REALM_TYPES[type]?.required ?? []) {
         if (config[option] === undefined) die(`missing value for required option '${option}'`)
       }
+
       save(call.world, {realm, type}, config)
     })
     return null
@@ -53,6 +55,7 @@ export const accessDomainsRoutes: Routes = {
       if (removed.length === 0 && Object.keys(values).length === 0 && call.text('password') === undefined) {
         die('no options specified')
       }
+
       checkOptions(domain.type, values)
       const kept = Object.entries(answer(domain)).filter(([key]) => key !== 'type' && !removed.includes(key))
       save(call.world, {realm: domain.realm, type: domain.type}, {...Object.fromEntries(kept), ...values})
@@ -76,16 +79,19 @@ export const accessDomainsRoutes: Routes = {
     if (domain.type !== 'ldap' && domain.type !== 'ad') {
       return die(`Cannot sync realm type '${domain.type}'! Only LDAP/AD realms can be synced.`)
     }
+
     const defaults = String(domain.config?.['sync-defaults-options'] ?? '')
     const scope = call.text('scope') ?? /scope=(\w+)/.exec(defaults)?.[1]
     if (scope === undefined) {
       return paramError({scope: 'Not passed as parameter and not defined in realm default sync options.'})
     }
+
     const dryRun = call.flag('dry-run') ?? false
     return call.startTask(dryRun ? 'auth-realm-sync-test' : 'auth-realm-sync', realm, async (task) => {
       task.log(`${dryRun ? '(dry test run) ' : ''}starting sync for realm ${realm}`)
       await task.sleep(1)
       if (domain.config?.['server1'] !== DIRECTORY.server) die('IO::Socket::INET6: connect: Connection refused')
+
       const what = scope === 'both' ? 'users and groups' : scope
       task.log(`got data from server, updating ${what}`)
       const users = call.world.store.of('users')
@@ -138,6 +144,7 @@ function save({store}: World, {realm, type}: {realm: string; type: string}, valu
       if (other.default) store.of('domains').update(other.realm, {default: undefined})
     }
   }
+
   store.of('domains').put(realm, {
     realm,
     type,

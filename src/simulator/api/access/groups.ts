@@ -21,6 +21,7 @@ export const accessGroupsRoutes: Routes = {
     const comment = savedText(call.text('comment'))
     underLock('create group failed', () => {
       if (call.world.store.of('groups').has(groupid)) die(`group '${groupid}' already exists`)
+
       call.world.store.of('groups').put(groupid, {groupid, users: [], ...(comment ? {comment} : {})})
     })
     return null

@@ -14,6 +14,7 @@ export const accessPasswordRoutes: Routes = {
     reauthenticate(call, userid, 'confirmation-password')
     // only root may change the passwords of system accounts
     if (!call.isRootPam && call.user !== userid && splitUserid(userid).realm === 'pam') permissionError()
+
     checkPasswordChange(call.world, userid)
     call.world.store.of('users').update(userid, {password: hashPassword(call.required('password'))})
     return null

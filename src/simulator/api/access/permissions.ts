@@ -13,8 +13,10 @@ export const accessPermissionsRoutes: Routes = {
     const user = call.text('userid') ?? call.user
     const {userid, tokenid} = splitAuthuser(user)
     if (user !== call.user && !(tokenid !== undefined && userid === call.user)) call.check('/access', 'Sys.Audit')
+
     const path = call.text('path')
     if (path !== undefined) return {[path]: privileges(call, user, path)}
+
     const entries = [...knownPaths(call.world)].map((known) => [known, privileges(call, user, known)] as const)
     return Object.fromEntries(entries.filter(([, granted]) => Object.keys(granted).length > 0))
   },
@@ -31,11 +33,13 @@ function knownPaths({store}: World): ReadonlySet<string> {
   const paths = new Set(TOP_PATHS)
   for (const {path} of store.of('acl').values()) {
     for (let at = path.indexOf('/', 1); at !== -1; at = path.indexOf('/', at + 1)) paths.add(path.slice(0, at))
+
     paths.add(path)
   }
 
   for (const {vms, storages} of store.of('pools').values()) {
     for (const vmid of vms) paths.add(`/vms/${vmid}`)
+
     for (const storage of storages) paths.add(`/storage/${storage}`)
   }
 

@@ -22,8 +22,10 @@ export const accessRolesRoutes: Routes = {
     if (call.world.release !== '7.4' && /^PVE/i.test(roleid)) {
       paramError({roleid: "cannot use role ID starting with the (case-insensitive) 'PVE' namespace"})
     }
+
     underLock('create role failed', () => {
       if (exists(call, roleid)) die(`role '${roleid}' already exists`)
+
       call.world.store.of('roles').put(roleid, {roleid, privs: validPrivileges(call)})
     })
     return null
@@ -32,6 +34,7 @@ export const accessRolesRoutes: Routes = {
   'GET /access/roles/{roleid}'(call) {
     const roleid = call.required('roleid')
     if (!exists(call, roleid)) die(`role '${roleid}' does not exist`)
+
     const privs = rolePrivileges(call.world.access.roles, call.world.store.of('roles'), roleid)
     return Object.fromEntries(privs.map((priv) => [priv, 1]))
   },
@@ -39,6 +42,7 @@ export const accessRolesRoutes: Routes = {
   'PUT /access/roles/{roleid}'(call) {
     const roleid = call.required('roleid')
     if (call.world.access.roles.has(roleid)) die(`auto-generated role '${roleid}' cannot be modified`)
+
     underLock('update role failed', () => {
       const role = call.world.store.of('roles').get(roleid) ?? die(`role '${roleid}' does not exist`)
       const before = call.flag('append') ? role.privs : []
@@ -50,8 +54,10 @@ export const accessRolesRoutes: Routes = {
   'DELETE /access/roles/{roleid}'(call) {
     const roleid = call.required('roleid')
     if (call.world.access.roles.has(roleid)) die(`auto-generated role '${roleid}' cannot be deleted`)
+
     underLock('delete role failed', () => {
       if (!call.world.store.of('roles').delete(roleid)) die(`role '${roleid}' does not exist`)
+
       removeAcl(call.world, (entry) => entry.roleid === roleid)
     })
     return null

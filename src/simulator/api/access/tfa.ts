@@ -75,6 +75,7 @@ function replace(call: Call, entries: readonly TfaEntry[]): void {
   const userid = call.required('userid')
   if (entries.length > 0) call.world.store.of('tfa').put(userid, {entries})
   else call.world.store.of('tfa').delete(userid)
+
   // the user record only stores whether there are second factors
   call.world.store.of('users').update(userid, {keys: entries.length > 0 ? 'x' : undefined})
 }
@@ -92,8 +93,10 @@ function addTotp(call: Call): Json {
   const uri = call.text('totp') ?? die("missing 'totp' information when adding a totp entry")
   const value = call.text('value') ?? die("missing 'value' parameter when adding a totp entry")
   if (call.text('description') === undefined) die("'description' is required for new entries")
+
   const entry: TfaEntry = {...newEntry(call), ...parseTotp(uri), id: randomUUID(), type: 'totp'}
   if (!totpMatches(entry, value, call.world.clock.now())) die('failed to verify TOTP challenge')
+
   replace(call, [...entriesOf(call), entry])
   return {id: entry.id}
 }
@@ -109,6 +112,7 @@ function parseTotp(text: string): Pick<TfaEntry, 'algorithm' | 'digits' | 'secre
   const secret = uri.searchParams.get('secret')
   if (uri.protocol !== 'otpauth:' || uri.host !== 'totp') return die('not an otpauth uri')
   if (secret === null || !/^[A-Za-z2-7]+=*$/.test(secret)) return die('missing secret in otpauth url')
+
   const name = uri.searchParams.get('algorithm')?.toLowerCase() ?? 'sha1'
   const algorithm = ALGORITHMS.find((known) => known === name) ?? die(`unsupported totp algorithm '${name}'`)
   return {
@@ -123,7 +127,9 @@ function addRecovery(call: Call): Json {
   if (['totp', 'value', 'challenge'].some((key) => call.text(key) !== undefined)) {
     die('generating recovery tokens does not allow additional parameters')
   }
+
   if (entriesOf(call).some(({type}) => type === 'recovery')) die('user already has recovery keys')
+
   const keys = Array.from({length: RECOVERY_KEYS}, () =>
     randomBytes(8)
       .toString('hex')

@@ -36,6 +36,7 @@ function createTicket(call: Call): Json {
   const userid = realm === undefined ? username : `${username}@${realm}`
   const password = call.required('password')
   if (!/^[^\s:/]+@[A-Za-z][\w.-]+$/.test(userid) || userRefusal(world, userid) !== undefined) refuse()
+
   const challenge = call.text('tfa-challenge')
   if (challenge !== undefined) {
     if (
@@ -44,6 +45,7 @@ function createTicket(call: Call): Json {
     ) {
       refuse()
     }
+
     return fullTicket(world, userid, call.node)
   }
 
@@ -51,9 +53,12 @@ function createTicket(call: Call): Json {
   if (password.startsWith('PVE:') && ticketUser(world.meta.authKey, password, world.clock.now()) === userid) {
     return fullTicket(world, userid, call.node)
   }
+
   if (!passwordMatches(password, world.store.of('users').get(userid)?.password)) refuse()
+
   const factors = challengeOf(world, userid)
   if (!factors) return fullTicket(world, userid, call.node)
+
   const {authKey} = world.meta
   const ticket = makeHalfTicket(authKey, userid, factors, world.clock.now())
   return {...answer(world, userid, ticket), NeedTFA: 1}
@@ -97,6 +102,7 @@ function capabilities(world: World, userid: string): Json {
 function challengeOf(world: World, userid: string): Readonly<Record<string, unknown>> | undefined {
   const entries = enabledFactors(world, userid)
   if (entries.length === 0) return undefined
+
   const free = entries.flatMap((entry) => (entry.keys ?? []).flatMap((key, index) => (key === null ? [] : [index])))
   return {
     ...(entries.some((entry) => entry.type === 'totp') && {totp: true}),
@@ -115,10 +121,13 @@ function secondFactor(world: World, userid: string, response: string): boolean {
   if (kind === 'totp') {
     return entries.some((entry) => entry.type === 'totp' && totpMatches(entry, code, world.clock.now()))
   }
+
   if (kind !== 'recovery') return false
+
   const hash = sha256(code)
   const used = entries.find((entry) => entry.keys?.some((key) => key !== null && sameText(key, hash)))
   if (!used) return false
+
   const all = world.store.of('tfa').get(userid)!.entries
   const rest = all.map((entry) =>
     entry === used ? {...entry, keys: entry.keys!.map((key) => (key === hash ? null : key))} : entry,

@@ -26,11 +26,13 @@ export function checkTokenPolicy(call: Call, token: Limits, before?: Limits): vo
   if (isSet('require-privilege-separation') && !token.privsep && before?.privsep !== false) {
     die('datacenter token policy requires privilege separation')
   }
+
   if (token.expire === before?.expire) return
 
   if (token.expire === 0 && (isSet('require-expiry') || isSet('max-lifetime'))) {
     die('datacenter token policy requires an expiration date')
   }
+
   if (isSet('max-lifetime') && token.expire > call.world.clock.now() + Number(policy['max-lifetime'])) {
     die('expiration date exceeds the maximum lifetime of the datacenter token policy')
   }

@@ -28,6 +28,7 @@ export const accessTokensRoutes: Routes = {
     const tokenid = call.required('tokenid')
     const id = `${userid}!${tokenid}`
     if (world.store.of('tokens').has(id)) paramError({tokenid: 'Token already exists.'})
+
     const value = randomUUID()
     const comment = savedText(call.text('comment'))
     const privsep = call.flag('privsep') ?? true
@@ -67,6 +68,7 @@ function update(call: Call, id: string): Json {
   const comment = savedText(call.text('comment'))
   const removed = call.list('delete')
   for (const key of removed) if (key !== 'comment') paramError({delete: `unknown option '${key}'`})
+
   // 9.1 and later: a new secret for the same token
   const value = call.flag('regenerate') ? randomUUID() : undefined
   const changes = {

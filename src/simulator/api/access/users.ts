@@ -46,10 +46,13 @@ export const accessUsersRoutes: Routes = {
     const userid = call.required('userid')
     underLock('create user failed', () => {
       if (world.store.of('users').has(userid)) die(`user '${userid}' already exists`)
+
       const password = call.text('password')
       if (password !== undefined) checkPasswordChange(world, userid)
+
       const groups = call.list('groups')
       for (const group of groups) if (!world.store.of('groups').has(group)) die(`no such group '${group}'`)
+
       world.store.of('users').put(userid, {
         userid,
         enable: call.flag('enable') ?? true,
@@ -82,6 +85,7 @@ export const accessUsersRoutes: Routes = {
         const groups = call.list('groups')
         for (const group of groups) if (!world.store.of('groups').has(group)) die(`no such group '${group}'`)
         if (!call.flag('append')) leaveGroups(world, userid)
+
         joinGroups(world, userid, groups)
       }
 
@@ -118,6 +122,7 @@ export const accessUsersRoutes: Routes = {
 /** Returns a function that decides whether the caller may see a user. */
 export function usersInSight(call: Call): (userid: string) => boolean {
   if (call.hasAny('/access/groups', ...SEES_ALL)) return () => true
+
   const seen = new Set([call.user])
   for (const group of call.world.store.of('groups').values()) {
     if (call.hasAny(`/access/groups/${group.groupid}`, ...SEES_ALL)) for (const user of group.users) seen.add(user)

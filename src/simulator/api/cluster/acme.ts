@@ -20,6 +20,7 @@ export const clusterAcmeRoutes: Routes = {
     const name = call.text('name') ?? DEFAULT_ACCOUNT
     const accounts = call.world.store.of('acmeAccounts')
     if (accounts.has(name)) die(`ACME account config file '${name}' already exists.`)
+
     const directory = call.text('directory') ?? DIRECTORIES[0]!.url
     const contact = contacts(call)
     return call.startTask('acmeregister', name, async (task) => {
@@ -45,6 +46,7 @@ export const clusterAcmeRoutes: Routes = {
     return call.startTask('acmeupdate', name, async (task) => {
       await task.sleep(TASK_SECONDS)
       if (call.text('contact') === undefined) return
+
       const old = before['account'] as {[key: string]: Json}
       call.world.store.of('acmeAccounts').put(name, {...before, account: {...old, contact: contacts(call)}})
     })
@@ -79,6 +81,7 @@ export const clusterAcmeRoutes: Routes = {
     const id = call.required('id')
     const stored = call.world.store.of('acmePlugins')
     if (stored.has(id) || id === STANDALONE.plugin) die(`ACME plugin ID '${id}' already exists`)
+
     stored.put(id, sectionValues(call.params, 'id'))
     return null
   },

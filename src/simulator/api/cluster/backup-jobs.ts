@@ -39,6 +39,7 @@ export const backupJobsRoutes: Routes = {
     const id = call.text('id') ?? randomUUID()
     return withClusterLock(call, 'file-jobs_cfg', () => {
       if (jobs.has(id)) die(`Job '${id}' already exists`)
+
       const options = {...readOptions(call), ...(schedule !== undefined && {schedule})}
       checkSelectionLocked(call.world, options)
       jobs.put(id, {enabled: 1, ...withObjects(options), id, type: 'vzdump'})
@@ -107,6 +108,7 @@ function checkRights(call: Call): void {
   checkOptionRights(call)
   const pool = call.text('pool')
   if (pool === undefined) return
+
   checkPoolExists(call, pool)
   call.check(`/pool/${pool}`, 'VM.Backup')
 }
@@ -118,10 +120,12 @@ function scheduleOf(call: Call, mustBe: boolean): string | undefined {
   if (schedule !== undefined && start !== undefined) {
     paramError({starttime: "'starttime' and 'schedule' cannot both be set"})
   }
+
   if (schedule !== undefined) return schedule
   if (start === undefined) {
     return mustBe ? paramError({schedule: "neither 'starttime' nor 'schedule' were set"}) : undefined
   }
+
   const days = call.list('dow')
   return days.length === 0 || days.length === 7 ? start : `${days.join(',')} ${start}`
 }

@@ -44,8 +44,10 @@ export const bulkRoutes: Routes = {
     checkBulkAccess(call, 'VM.Migrate')
     const target = call.required('target')
     if (target === call.node || target === 'localhost') paramError({target: 'target is local node.'})
+
     call.world.checkQuorum(call.node)
     if (!call.world.members().some(({node}) => node === target)) die(`no such cluster node '${target}'`)
+
     const workers = workersOf(call)
     return call.startTask('migrateall', '', async (task) => {
       const guests = guestGroups(call, call.node).flat()
@@ -81,6 +83,7 @@ export const bulkRoutes: Routes = {
     checkBulkAccess(call, 'VM.Migrate')
     const target = call.required('target')
     if (!call.world.members().some(({node}) => node === target)) die(`no such cluster node '${target}'`)
+
     const workers = workersOf(call, MIGRATION_WORKERS)
     return call.startTask('bulk-migrate', '', async (task) => {
       const guests = guestGroups(call, undefined, ({node}) => node !== target).flat()

@@ -26,6 +26,7 @@ export const clusterConfigRoutes: Routes = {
     if (world.meta.clusterName === undefined) {
       throw new PveError(424, 'node is not in a cluster, no join info available!')
     }
+
     const preferred = asked === undefined || asked === 'localhost' ? call.node : asked
     const nodelist = world.members().map((node) => ({
       ...memberEntry(node),
@@ -44,6 +45,7 @@ export const clusterConfigRoutes: Routes = {
   'POST /cluster/config'(call) {
     const {world} = call
     if (world.meta.clusterName !== undefined) die("cluster config '/etc/pve/corosync.conf' already exists")
+
     const name = call.required('clustername')
     return call.startTask('clustercreate', name, async (task) => {
       task.log('Corosync Cluster Engine Authentication key generator.')
@@ -74,6 +76,7 @@ export const clusterConfigRoutes: Routes = {
       if (problems.length > 0) {
         task.log('detected the following error(s):')
         for (const line of problems) task.log(line)
+
         die('Check if node may join a cluster failed!')
       }
 
@@ -88,6 +91,7 @@ export const clusterConfigRoutes: Routes = {
     const name = call.required('node')
     const known = world.store.of('nodes').get(name)
     if (known?.member && !call.flag('force')) die(`can't add existing node '${name}'`)
+
     const highest = Math.max(0, ...world.members().map(({nodeid}) => nodeid))
     if (!known?.member) world.store.of('nodes').put(name, newMember(call, name, highest + 1))
     return {corosync_authkey: '', corosync_conf: '', warnings: []}
@@ -100,7 +104,9 @@ export const clusterConfigRoutes: Routes = {
     if (!node || world.meta.clusterName === undefined) {
       return die(`Node/IP: ${name} is not a known host of the cluster.`)
     }
+
     if (node.node === call.node) die('Cannot delete myself from cluster!')
+
     world.store.of('nodes').update(node.node, {member: false})
     world.store.of('meta').put('world', {...world.meta, clusterVersion: (world.meta.clusterVersion ?? 1) + 1})
     return null
@@ -115,6 +121,7 @@ function memberEntry({node, nodeid, ip}: NodeRecord): {name: string; [key: strin
 function quorumDevice({clock, meta, store}: World, node: string): Json {
   const device = meta.quorumDevice
   if (device === undefined) return {}
+
   const isConnected = device.connected && (store.of('nodes').get(node)?.connected ?? false)
   const now = new Date(clock.nowMs()).toISOString().slice(0, 19)
   return {

@@ -19,6 +19,7 @@ export const cpuModelsRoutes: Routes = {
     const name = nameOf(call)
     const models = call.world.store.of('cpuModels')
     if (models.has(name)) die(`custom CPU model '${name}' already exists`)
+
     models.put(name, sectionValues(call.params, 'cputype'))
     return null
   },

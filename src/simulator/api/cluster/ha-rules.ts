@@ -35,6 +35,7 @@ export const clusterHaRulesRoutes: Routes = {
     underLock('create ha rule failed', () => {
       const rules = call.world.store.of('haRules')
       if (rules.has(id)) die(`HA rule '${id}' already defined`)
+
       const rule = normal(withoutEnabling(sectionValues(call.params, 'rule')))
       checkMembers(call, rule)
       assertFeasible(call.world, id, rule)
@@ -111,6 +112,7 @@ function checkMembers(call: Call, rule: PropertyRecord): void {
   const {store} = call.world
   const strangers = resourcesOf(rule).filter((sid) => !store.of('haResources').has(sid))
   if (strangers.length > 0) die(`cannot use unmanaged resource(s) ${strangers.join(', ')}.`)
+
   const members = new Set(call.world.members().map(({node}) => node))
   const unknown = [...readNodePriorities(String(rule['nodes'] ?? '')).keys()].filter((node) => !members.has(node))
   if (unknown.length > 0) die(`cannot use non-existent node(s) ${unknown.sort().join(', ')}.`)
@@ -125,6 +127,7 @@ function assertFeasible(world: World, id: string, rule: PropertyRecord): void {
 /** Conflicts of a rule with itself or with other rules, by option. */
 function feasibility(world: World, id: string, rule: PropertyRecord): Problems {
   if (rule['disable'] === 1) return {}
+
   const mine = resourcesOf(rule)
   const others = [...world.store.of('haRules').entries()]
     .filter(([other, candidate]) => other !== id && candidate['disable'] !== 1)
@@ -140,12 +143,14 @@ function feasibility(world: World, id: string, rule: PropertyRecord): Problems {
 
   const problems: Record<string, string[]> = {}
   if (mine.length < 2) problems['resources'] = ['rule is ineffective as there are less than two resources']
+
   const nodes = world.members().length
   if (rule['affinity'] === 'negative' && mine.length > nodes) {
     ;(problems['resources'] ??= []).push(
       'rule defines more resources than available nodes for these to be separated on',
     )
   }
+
   const opposite = rule['affinity'] === 'positive' ? 'negative' : 'positive'
   const isContradicted = others.some(
     (other) =>
@@ -156,5 +161,6 @@ function feasibility(world: World, id: string, rule: PropertyRecord): Problems {
   if (isContradicted) {
     ;(problems['resources'] ??= []).push(`rule shares two or more resources with a ${opposite} resource affinity rule`)
   }
+
   return problems
 }

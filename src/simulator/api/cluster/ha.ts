@@ -45,8 +45,10 @@ export const clusterHaRoutes: Routes = {
     refuseGroup(call)
     if (!/^[1-9]\d+$/.test(name)) die('invalid VMID')
     if (!world.store.of('guests').has(name)) die(`resource '${sid}' does not exist in cluster`)
+
     underLock('create resource failed', () => {
       if (world.store.of('haResources').has(sid)) die(`resource ID '${sid}' already defined`)
+
       world.store.of('haResources').put(sid, {...sectionValues(call.params, 'sid', 'type'), type})
     })
     return null
@@ -59,6 +61,7 @@ export const clusterHaRoutes: Routes = {
     refuseGroup(call)
     const group = call.text('group')
     if (group !== undefined && !store.of('haGroups').has(group)) die(`HA group '${group}' does not exist`)
+
     checkState(call, sid, call.text('state'))
     underLock('update resources config failed', () => {
       assertDigest(call.text('digest'), digestOf(store.of('haResources').values()))
@@ -102,6 +105,7 @@ export const clusterHaRoutes: Routes = {
     const group = call.required('group')
     underLock('create ha group failed', () => {
       if (call.world.store.of('haGroups').has(group)) die(`ha group ID '${group}' already defined`)
+
       call.world.store.of('haGroups').put(group, normalGroup({...sectionValues(call.params, 'group'), type: 'group'}))
     })
     return null
@@ -128,6 +132,7 @@ export const clusterHaRoutes: Routes = {
       for (const [sid, resource] of call.world.store.of('haResources').entries()) {
         if (resource['group'] === group) die(`ha group is used by service '${sid}'`)
       }
+
       call.world.store.of('haGroups').delete(group)
     })
     return null
@@ -150,6 +155,7 @@ export const clusterHaRoutes: Routes = {
     const manager = world.store.of('haManager').get('manager')
     const quorum = {node, quorate: world.isQuorate(node) ? '1' : ''}
     if (!manager) return {manager_status: {node_status: {}}, quorum}
+
     const lrms = Object.fromEntries(
       Object.keys(manager.nodes).map((name) => [name, (world.store.of('haLrm').get(name) ?? {}) as unknown as Json]),
     )
@@ -189,6 +195,7 @@ function checkState({world}: Call, sid: string, wanted?: string): void {
 function request(call: Call, verb: 'migrate' | 'relocate'): Json {
   const {sid} = parseSid(call.world, call.required('sid'))
   if (!call.world.store.of('haResources').has(sid)) die(`resource '${sid}' is not HA managed`)
+
   checkState(call, sid)
   const node = call.required('node')
   queueCommand(call.world, `${verb} ${sid} ${node}`)
@@ -298,6 +305,7 @@ function lrmEntry(world: World, node: string, now: number, hasServices: boolean)
   const lrm = world.store.of('haLrm').get(node)
   const base = {id: `lrm:${node}`, type: 'lrm', node}
   if (!lrm) return {...base, status: `${node} (unable to read lrm status)`}
+
   const age = ageText(now, lrm.timestamp)
   const state = lrm.state === 'wait_for_agent_lock' && !hasServices ? 'idle' : lrm.state
   const activity = age === 'active' ? state : age

@@ -19,6 +19,7 @@ export const clusterJobsRoutes: Routes = {
     while (event.isOk() && runs.length < count) {
       time = zonedNextRun(event.value, time, timezone)
       if (time === undefined) break
+
       runs.push({timestamp: time, utc: perlTime(time)})
     }
 
@@ -44,10 +45,12 @@ export const clusterJobsRoutes: Routes = {
     const id = call.required('id')
     const jobs = call.world.store.of('realmSyncJobs')
     if (jobs.has(id)) die(`realm-sync job '${id}' already exists`)
+
     const realm = call.text('realm')
     const domain = realm === undefined ? undefined : call.world.store.of('domains').get(realm)
     if (!domain) paramError({realm: `No such realm '${realm ?? ''}'`})
     if (domain?.type !== 'ldap' && domain?.type !== 'ad') paramError({realm: 'Only LDAP/AD realms can be synced'})
+
     jobs.put(id, {type: 'realm-sync', enabled: 1, ...sectionValues(call.params, 'id')} as PropertyRecord)
     return null
   },

@@ -49,6 +49,7 @@ function routesOf(kind: MappingKind): Routes {
       const entry = {...sectionValues(call.params, 'id'), type}
       underLock(`create ${noun} failed`, () => {
         if (call.world.store.of('mappings').has(`${type}/${id}`)) die(`${type} ID '${id}' already defined`)
+
         call.world.store.of('mappings').put(`${type}/${id}`, entry)
       })
       return null

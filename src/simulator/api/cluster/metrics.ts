@@ -40,6 +40,7 @@ export const clusterMetricsRoutes: Routes = {
     const id = call.required('id')
     const servers = call.world.store.of('metricServers')
     if (servers.has(id)) die(`Metric server '${id}' already exists`)
+
     servers.put(id, checked(sectionValues(call.params, 'id', SECRET)))
     return null
   },
@@ -67,6 +68,7 @@ function checked(server: PropertyRecord): PropertyRecord {
   for (const key of Object.keys(server)) {
     if (!REQUIRED.includes(key) && !options?.test(key)) die(`unexpected property '${key}'`)
   }
+
   return server
 }
 
@@ -76,6 +78,7 @@ function exportMetrics(call: Call): Json {
   const timestamp = world.clock.now()
   const start = call.number('start-time')
   if (start !== undefined && timestamp <= start) return {data: []}
+
   const localOnly = call.flag('local-only') ?? false
   const nodes = world
     .members()

@@ -51,6 +51,7 @@ export const clusterNotificationsRoutes: Routes = {
     const target = targets(call.world).find((candidate) => candidate.name === name)
     if (!target) return missing(`endpoint '${name}' does not exist`)
     if (target.kind === 'sendmail') return null
+
     throw new PveError(500, `could not notify via endpoint(s): ${name}: error sending request`)
   },
 

@@ -42,6 +42,7 @@ export const clusterOptionsRoutes: Routes = {
     for (const [key, value] of Object.entries({...datacenterOptions(call), ...(values as PropertyRecord)})) {
       if (value !== undefined && !removed.has(key)) options[key] = value
     }
+
     modernize(options)
     call.world.store.of('datacenter').put('options', options)
     return null
@@ -76,6 +77,7 @@ function readOptions(call: Call, stored: PropertyRecord): {[key: string]: Json} 
   if (access !== null && typeof access === 'object' && 'user-allow-list' in access) {
     options['user-tag-access'] = {...access, 'user-allow-list': tagList(access['user-allow-list'])}
   }
+
   if (options['registered-tags'] !== undefined) options['registered-tags'] = tagList(options['registered-tags'])
   return options
 }
@@ -92,6 +94,7 @@ function parts(text: string, schema: PropertySchema | undefined): {[key: string]
 function modernize(options: {[key: string]: Json}): void {
   if (options['console'] === 'applet') options['console'] = 'html5'
   if (options['migration_unsecure'] === undefined || options['migration'] !== undefined) return
+
   options['migration'] = `type=${options['migration_unsecure'] === 1 ? 'insecure' : 'secure'}`
   delete options['migration_unsecure']
 }
@@ -113,6 +116,7 @@ function allowedTags(call: Call, stored: PropertyRecord): readonly string[] {
     for (const guest of call.world.store.of('guests').values()) {
       if (guest.config['tags'] === undefined) continue
       if (!privileged && !call.has(`/vms/${guest.vmid}`, 'VM.Audit')) continue
+
       for (const tag of tagList(guest.config['tags'])) if (privileged || !registered.has(tag)) allowed.add(tag)
     }
   }

@@ -45,15 +45,18 @@ export const replicationRoutes: Routes = {
     const guest = world.store.of('guests').get(guestId) ?? die(`Guest '${guestId}' does not exist.`)
     const isMember = world.meta.clusterName !== undefined && world.members().some(({node}) => node === target)
     if (!isMember) die(`Target '${target}' does not exist.`)
+
     const source = call.text('source')
     if (source !== undefined && source !== guest.node) {
       die(`Source '${source}' does not match current node of guest '${guestId}' (${guest.node})`)
     }
+
     if (target === guest.node) die('Source and target must not be identical')
     if (replicable(world, guest).length === 0) die('No replicatable volumes found')
     return withClusterLock(call, LOCK, () => {
       const stored = world.store.of('replication')
       if (stored.has(id)) die(`replication job '${id}' already exists`)
+
       const values = sectionValues(call.params, 'id')
       stored.put(id, {...values, source: guest.node, guest: Number(guestId), jobnum: Number(number)})
       return null
@@ -78,6 +81,7 @@ export const replicationRoutes: Routes = {
     const stored = call.world.store.of('replication')
     if (call.flag('force')) {
       if (call.flag('keep')) paramError({keep: "conflicts with parameter 'force'"})
+
       stored.delete(id)
       return null
     }
@@ -137,6 +141,7 @@ function replicable(world: World, guest: GuestRecord): readonly string[] {
     const text = String(value)
     const volid = DISK_KEY.test(key) && !text.includes('media=cdrom') ? volumeOf(value) : undefined
     if (volid === undefined || /(?:^|,)replicate=0/.test(text)) return []
+
     const storage = world.store.of('storages').get(volid.split(':', 1)[0]!)
     if (!storage || isShared(storage)) return []
     if (!REPLICATING.has(storage.type)) return die(`missing replicate feature on volume '${volid}'`)
@@ -167,6 +172,7 @@ function runJob(world: World, id: string): void {
   const job = world.store.of('replication').get(id)
   const guest = job && world.store.of('guests').get(Number(job['guest']))
   if (!job || !guest) return
+
   const now = world.clock.now()
   const target = world.store.of('nodes').get(String(job['target']))
   const reached = target !== undefined && world.reaches(guest.node, target)

@@ -53,6 +53,7 @@ export function guestEntry(call: Call, guest: GuestRecord, node: NodeRecord | un
   }
   const sent = world.broadcasts.guest(guest, reading)
   if (!node || !sent) return entry
+
   const limits = world.derived(sent.guest, guestLimits)
   const {name, maxcpu, maxmem, maxdisk, template} = limits
   const usage = guestUsage(sent.guest, sent.at, limits)
@@ -81,6 +82,7 @@ export function storageEntry(figures: Figures, storage: StorageRecord, node: Nod
   }
   const isKnown = figures.knows(node.node) && figures.knowsStorage(storage, node.node)
   if (!isKnown || !(figures.wasJustLost(storage) || isActiveOn(storage, node.node))) return entry
+
   const {total, used} = figures.storage(storage, node.node)
   return {...entry, status: 'available', maxdisk: total, disk: used}
 }
@@ -91,6 +93,7 @@ function guestEntries(call: Call, pools: ReadonlyMap<number, string>, reading: n
   const entries: Entry[] = []
   for (const guest of world.store.of('guests').values()) {
     if (!call.has(`/vms/${guest.vmid}`, 'VM.Audit')) continue
+
     const entry = guestEntry(call, guest, nodes.get(guest.node), reading)
     const {lock} = guest.config
     const sent = isAtLeast(world.release, '9.2') ? world.broadcasts.guest(guest, reading) : undefined
@@ -98,10 +101,13 @@ function guestEntries(call: Call, pools: ReadonlyMap<number, string>, reading: n
     Object.assign(entry, identityIn(guest.config))
     if (lock !== undefined) entry['lock'] = lock
     if (tags !== undefined && tags !== '') entry['tags'] = tags
+
     const pool = pools.get(guest.vmid)
     if (pool !== undefined) entry['pool'] = pool
+
     const ha = haState(call, guest)
     if (ha !== undefined) entry['hastate'] = ha
+
     entries.push(entry)
   }
 
@@ -122,6 +128,7 @@ function nodeEntries(call: Call, figures: Figures, reading: number): readonly En
 
     const seen: Entry = {...base, 'cgroup-mode': 2}
     if (!call.has(`/nodes/${node.node}`, 'Sys.Audit')) return seen
+
     const {maxcpu, maxmem, maxdisk, cpu, mem, disk, uptime} = figures.node(node)
     const limits = {...seen, maxcpu, maxmem, maxdisk}
     return status === 'offline' ? limits : {...limits, cpu, mem, disk, uptime}
@@ -147,6 +154,7 @@ function storageEntries(call: Call, figures: Figures): readonly Entry[] {
 function sdnEntries(call: Call, type: string | undefined): readonly Entry[] {
   const {release} = call.world
   if (isAtLeast(release, '9.2') && type !== undefined) return []
+
   const zones = runningObjects(call.world, 'zones')
   return call.world.members().flatMap((member) => {
     const {node} = member
@@ -157,6 +165,7 @@ function sdnEntries(call: Call, type: string | undefined): readonly Entry[] {
       .map((zone) => {
         const status = zone === 'localnetwork' ? 'ok' : 'available'
         if (!isAtLeast(release, '9.2')) return {id: `sdn/${node}/${zone}`, type: 'sdn', sdn: zone, node, status}
+
         const kind = zones.get(zone)?.['type']
         return {
           id: `network/${node}/zone/${zone}`,
@@ -186,6 +195,7 @@ function poolByGuest({world}: Call): ReadonlyMap<number, string> {
 function haState({world}: Call, guest: GuestRecord): Json | undefined {
   const resources = world.store.of('haResources')
   if (resources.size === 0) return undefined
+
   const sid = `${guest.type === 'lxc' ? 'ct' : 'vm'}:${guest.vmid}`
   const record = resources.get(sid)
   if (!record) return undefined

@@ -17,6 +17,7 @@ export const clusterStatusRoutes: Routes = {
     }))
     const {clusterName, clusterVersion} = world.meta
     if (clusterName === undefined) return nodes
+
     const cluster = {
       type: 'cluster',
       id: 'cluster',
@@ -34,6 +35,7 @@ export const clusterStatusRoutes: Routes = {
     const wanted = call.text('vmid')
     if (wanted !== undefined) {
       if (guests.has(wanted)) paramError({vmid: `VM ${wanted} already exists`})
+
       const refusal = vmidRefusal(call.world, Number(wanted))
       return refusal === undefined ? wanted : paramError({vmid: refusal})
     }

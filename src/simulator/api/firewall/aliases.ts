@@ -50,6 +50,7 @@ export function firewallAliasRoutes(
             if (list.some((alias) => sameName(name, alias['name']))) {
               paramError({name: `alias '${name}' already exists`})
             }
+
             return [...list, aliasFrom(call, name)]
           }),
 
@@ -63,10 +64,12 @@ export function firewallAliasRoutes(
             const name = call.required('name')
             const others = list.filter((alias) => !sameName(name, alias['name']))
             if (others.length === list.length) paramError({name: 'no such alias'})
+
             const rename = call.text('rename')
             if (rename !== undefined && others.some((alias) => sameName(rename, alias['name']))) {
               paramError({name: `alias '${rename}' already exists`})
             }
+
             // changing only the case of a name is not a rename
             return [...others, aliasFrom(call, rename === undefined || sameName(rename, name) ? name : rename)]
           }),

@@ -35,6 +35,7 @@ export const firewallGroupRoutes: Routes = {
       if (rename === undefined) {
         if (records.has(PREFIX + group)) paramError({group: `Security group '${group}' already exists`})
         if (records.has(key)) return null
+
         saveFirewall(call.world, {key}, {rules: [], ...(comment !== undefined && comment !== '' && {comment})})
         return null
       }
@@ -44,6 +45,7 @@ export const firewallGroupRoutes: Routes = {
       const old = records.get(oldKey)
       if (!old) return paramError({group: `Security group '${rename}' does not exist`})
       if (group !== rename && records.has(key)) paramError({group: `Security group '${group}' already exists`})
+
       records.delete(oldKey)
       records.put(key, {...old, ...(comment !== undefined && {comment})})
       return null
@@ -57,6 +59,7 @@ function removeGroup(call: Call): null {
   const key = PREFIX + group
   if (!call.world.store.of('firewall').has(key)) die(`no such security group '${group}'`)
   if ((firewallOf(call.world, {key}).rules ?? []).length > 0) die(`Security group '${group}' is not empty`)
+
   call.world.store.of('firewall').delete(key)
   return null
 }

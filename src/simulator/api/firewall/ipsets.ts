@@ -75,6 +75,7 @@ function setRoutes(path: string, scopeOf: (call: Call) => FirewallScope): Record
         const old = list.find((set) => set['name'] === rename)
         if (!old) return paramError({name: `IPSet '${rename}' does not exist`})
         if (taken && name !== rename) paramError({name: `IPSet '${name}' already exists`})
+
         const renamed: Record<string, Json | undefined> = {...old, name: stored, ...comment(call)}
         if (call.text('comment') === '') delete renamed['comment']
         return list.map((set) => (set === old ? (renamed as PropertyRecord) : set))
@@ -110,9 +111,11 @@ function memberRoutes(path: string, scopeOf: (call: Call) => FirewallScope): Rec
         const given = call.required('cidr')
         const isAlias = /^(?:(?:dc|guest)\/)?[A-Za-z][\w-]+$/.test(given)
         if (isAlias && !findAlias(call.world, scopeOf(call), given)) die(`no such alias '${given}'`)
+
         const cidr = isAlias ? given : storedAddress(withoutHostBits(given))
         if (list.some((entry) => entry['cidr'] === cidr)) paramError({cidr: `address '${cidr}' already exists`})
         if (/\/0+$/.test(cidr)) paramError({cidr: 'a zero prefix is not allowed in ipset entries'})
+
         const added: PropertyRecord = {cidr, ...(call.flag('nomatch') && {nomatch: 1}), ...comment(call)}
         // The file is written with sorted members (`format_ipsets` in pve-firewall).
         return [added, ...list].sort((a, b) => (String(a['cidr']) < String(b['cidr']) ? -1 : 1))
@@ -128,6 +131,7 @@ function memberRoutes(path: string, scopeOf: (call: Call) => FirewallScope): Rec
         const cidr = call.required('cidr')
         const old = list.find((entry) => entry['cidr'] === cidr)
         if (!old) return paramError({cidr: 'no such IP/Network'})
+
         const changed = {cidr, ...(call.flag('nomatch') && {nomatch: 1}), ...comment(call)}
         return list.map((entry) => (entry === old ? changed : entry))
       }),

@@ -135,6 +135,7 @@ function ruleRoutes(path: string, scopeOf: ScopeOf): Record<string, Handler> {
         const pos = position(call, list)
         const to = call.number('moveto')
         if (to !== undefined && to !== pos) return movedRules(list, pos, to)
+
         const merged = mergedRule(list[pos]!, call.params as PropertyRecord, call.list('delete'))
         return list.map((rule, index) => (index === pos ? checkedRule(call.world, scope, merged) : rule))
       }),
@@ -175,6 +176,7 @@ function changedOptions(call: Call, environment: RuleEnvironment, options: Prope
   const result = {...options}
   for (const key of call.list('delete')) {
     if (!Object.hasOwn(known, key)) paramError({delete: `no such option '${key}'`})
+
     delete result[key]
   }
 

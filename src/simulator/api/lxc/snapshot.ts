@@ -85,6 +85,7 @@ export const lxcSnapshotRoutes: Routes = {
     const {world, node, vmid} = call
     const description = call.text('description')
     if (description === undefined) return null
+
     await withConfigLock(world, {type: 'lxc', node, vmid}, {}, () => {
       const guest = loadGuest(world, 'lxc', node, vmid)
       checkLock(guest)
@@ -119,11 +120,13 @@ export const lxcSnapshotRoutes: Routes = {
 /** Refuses a rollback if the storage would have to delete newer snapshots. */
 function checkNewest({world}: Call, guest: GuestRecord, name: string): void {
   if (isTemplate(guest)) return
+
   const newest = Object.entries(guest.snapshots ?? {}).sort(([, a], [, b]) => b.snaptime - a.snaptime)[0]?.[0]
   const isNewest = newest === name || guest.config['parent'] === name
   for (const [, {volume}] of mountPoints(snapshotOf(guest, name).config)) {
     checkForeignSnapshot(world, guest.vmid, volume, name)
     if (isNewest) continue
+
     const {type} = storageConfig(world, volume.split(':', 1)[0]!)
     if (NEWEST_ONLY.has(type)) die(`can't rollback, '${name}' is not most recent snapshot on '${volume}'`)
   }

@@ -24,6 +24,7 @@ export const lxcStatusRoutes: Routes = {
     const {world, node, vmid} = call
     const skiplock = skipLock(call)
     if (isRunning(call)) die(`CT ${vmid} already running`)
+
     world.checkQuorum(node)
     if (isHaManaged(call, 'lxc', vmid)) return requestHaState(call, 'lxc', vmid, 'start')
     return call.startTask('vzstart', vmid, (task) => startContainer(world, node, vmid, task, {skiplock}))
@@ -45,6 +46,7 @@ export const lxcStatusRoutes: Routes = {
     const {world, node, vmid} = call
     requireRunning(call)
     if (isHaManaged(call, 'lxc', vmid)) return requestHaState(call, 'lxc', vmid, 'stop')
+
     const options = {shutdown: true, force: call.flag('forceStop') ?? false, timeout: call.number('timeout')}
     return call.startTask('vzshutdown', vmid, (task) => stopContainer(world, node, vmid, task, options))
   },
@@ -64,6 +66,7 @@ export const lxcStatusRoutes: Routes = {
 
   [`POST ${PATH}/resume`](call) {
     if (isRunning(call)) die(`CT ${call.vmid} already running`)
+
     call.world.checkQuorum(call.node)
     return checkpoint(call, 'vzresume', '-r --foreground')
   },

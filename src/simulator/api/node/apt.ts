@@ -131,6 +131,7 @@ export const nodeAptRoutes: Routes = {
     assertDigest(call.text('digest'), digest(call))
     const handle = call.required('handle')
     if (!standard(call.world).some((repository) => repository.handle === handle)) die(`unknown handle: ${handle}`)
+
     set(call, handle, true)
     return null
   },
@@ -141,6 +142,7 @@ export const nodeAptRoutes: Routes = {
     const inFile = configured(call).filter((repository) => pathOf(call.world, repository) === path)
     const found = inFile[call.number('index') ?? 0]
     if (!found) die(`invalid index - ${call.required('index')}`)
+
     const isEnabled = call.flag('enabled')
     if (isEnabled !== undefined) set(call, found.handle, isEnabled)
     return null

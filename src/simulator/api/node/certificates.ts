@@ -25,6 +25,7 @@ export const nodeCertificatesRoutes: Routes = {
     if (call.text('key') === undefined && !hasOld) {
       paramError({key: 'Attempted to upload custom certificate without (existing) key.'})
     }
+
     const pem = `${call.required('certificates').trim()}\n`
     const info = described('pveproxy-ssl.pem', pem)
     call.world.store.of('nodeConfig').put(`${call.node}/certificate`, {pem})
@@ -57,6 +58,7 @@ function order(call: Call): string {
   if (!Object.keys(config).some((key) => key.startsWith('acme'))) {
     die('ACME settings in node configuration are missing!')
   }
+
   return call.startTask(call.method === 'POST' ? 'acmenewcert' : 'acmerenew', '', async (task) => {
     task.log('Loading ACME account details')
     await task.sleep(1)

@@ -21,6 +21,7 @@ export const nodeConfigRoutes: Routes = {
     const config = shownConfig(call)
     const property = call.text('property')
     if (property === undefined || property === 'all') return config
+
     const wanted = (key: string): boolean => key === property || (property === 'acme' && /^acmedomain\d+$/.test(key))
     return Object.fromEntries(Object.entries(config).filter(([key]) => wanted(key)))
   },
@@ -34,10 +35,13 @@ export const nodeConfigRoutes: Routes = {
     if (!world.isQuorate(node)) {
       die(`unable to open file '/etc/pve/nodes/${node}/config.tmp.${WORKER_PID}' - Permission denied`)
     }
+
     const next = {...config, ...given}
     for (const key of call.list('delete')) delete next[key]
+
     next['description'] = commentLines(String(next['description'] ?? ''))
     if (next['description'] === '') delete next['description']
+
     world.store.of('nodeConfig').put(node, next)
     return null
   },
@@ -48,8 +52,10 @@ export const nodeConfigRoutes: Routes = {
     // resolv.conf is written from the request alone, without gaps or duplicates (`update_etc_resolv_conf`)
     const servers = new Set(compact(['dns1', 'dns2', 'dns3'].map((key) => call.text(key))))
     for (const unset of ['', '0.0.0.0']) servers.delete(unset)
+
     const values: {[key: string]: Json} = Object.fromEntries([...servers].map((ip, index) => [`dns${index + 1}`, ip]))
     if (call.text('search')) values['search'] = call.required('search')
+
     call.world.store.of('nodeConfig').put(`${call.node}/dns`, values)
     return null
   },
@@ -74,6 +80,7 @@ export const nodeConfigRoutes: Routes = {
   [`PUT ${PATH}/time`](call) {
     const timezone = call.required('timezone')
     if (!isTimezone(timezone)) paramError({timezone: 'No such timezone'})
+
     call.world.store.of('nodes').update(call.node, {timezone})
     return null
   },
@@ -82,6 +89,7 @@ export const nodeConfigRoutes: Routes = {
     const {world} = call
     const name = call.required('node')
     if (name === call.via || name === 'localhost') die(`'${name}' is local node, cannot wake my self!`)
+
     const record = world.store.of('nodes').get(name)
     const mac = wakeAddress(world.store.of('nodeConfig').get(name))
     if (!record || mac === undefined) die(`No wake on LAN MAC address defined for '${name}'!`)
@@ -104,6 +112,7 @@ function shownConfig(call: Call): PropertyRecord {
 function hostsFile({world, node}: Call): string {
   const own = world.store.of('nodeConfig').get(`${node}/hosts`)?.['data']
   if (typeof own === 'string') return own
+
   const line = ({ip, node}: NodeRecord): string => `${ip} ${node}.${DOMAIN} ${node}\n`
   return `127.0.0.1 localhost\n${world
     .members()
@@ -120,6 +129,7 @@ function wakeAddress(config: PropertyRecord | undefined): string | undefined {
 
 function isTimezone(name: string): boolean {
   if (!/^[A-Z][\w+-]*(?:\/[\w+-]+)*$/.test(name)) return false
+
   try {
     return new Intl.DateTimeFormat('en', {timeZone: name}).resolvedOptions().timeZone !== ''
   } catch {

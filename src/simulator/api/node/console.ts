@@ -47,12 +47,15 @@ function nodeFor(call: Call): string {
   if (call.tokenid !== undefined && !isAtLeast(call.world.release, '9.2')) {
     die(`value '${call.user}' does not look like a valid user name`)
   }
+
   const command = call.text('cmd') ?? 'login'
   if (command !== 'login' && !call.isRootPam) die('only root@pam can run this command')
+
   const node = placeOf(call)
   if (node !== call.node && !call.world.store.of('nodes').get(node)?.resolves) {
     die(`hostname lookup '${node}' failed - failed to get address info for: ${node}: Name or service not known`)
   }
+
   return node
 }
 

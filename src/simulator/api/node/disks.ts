@@ -30,6 +30,7 @@ export const nodeDisksRoutes: Routes = {
 
   [`GET ${BASE}/list`](call) {
     if (call.text('type') !== undefined) return []
+
     const disk = {
       devpath: DISK,
       used: usedFor(call),
@@ -114,6 +115,7 @@ export const nodeDisksRoutes: Routes = {
   [`GET ${BASE}/zfs/{name}`](call) {
     const name = call.required('name')
     if (!pools(call).some(([pool]) => pool === name)) die(`zfs error: cannot open '${name}': no such pool`)
+
     const healthy = {state: 'ONLINE', read: 0, write: 0, cksum: 0, msg: ''}
     const isDamaged = local(call, 'zfspool').some((storage) => poolOf(storage) === name && storage.hasDataErrors)
     const disk = {name: `${DISK}3`, ...healthy, cksum: isDamaged ? 12 : 0, leaf: 1}

@@ -16,6 +16,7 @@ export function nodeExecuteRoutes(routes: Routes): Routes {
       for (const command of JSON.parse(call.required('commands')) as readonly Command[]) {
         answers.push(await execute(call, routes, command))
       }
+
       return answers
     },
   }
@@ -29,6 +30,7 @@ async function execute(call: Call, routes: Routes, {method, path, args = {}}: Co
     for (const name of Object.keys(args)) {
       if (Object.hasOwn(found.pathParams, name)) paramError({[name]: 'duplicate parameter'})
     }
+
     const raw: Params = {...args, ...found.pathParams}
     frontDoorChecks.checkPermission(found.method, user, raw, world)
     const params = frontDoorChecks.validate(found.method, raw)

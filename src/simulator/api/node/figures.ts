@@ -16,10 +16,12 @@ export const nodeFiguresRoutes: Routes = {
     const name = call.required('node')
     const node = world.store.of('nodes').get(name === 'localhost' ? call.via : name)
     if (!node) return rrdPoints(world, call.required('timeframe'), () => undefined)
+
     const figures = new Figures(world).node(node)
     return rrdPoints(world, call.required('timeframe'), (time) => {
       const isOn = time * 1000 >= node.bootedAt && (node.downSince === undefined || time * 1000 < node.downSince)
       if (!isOn) return undefined
+
       const {maxcpu, cpu, maxmem, mem, maxdisk, disk} = figures
       return {
         loadavg: cpu * maxcpu,

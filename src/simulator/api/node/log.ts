@@ -21,6 +21,7 @@ export const nodeLogRoutes: Routes = {
       .filter(() => ['', 'pvedaemon', 'pvedaemon.service'].includes(call.text('service') ?? ''))
       .map(({text}) => text)
     if (lines.length === 0) lines.push('-- No entries --')
+
     call.total = lines.length
     const start = call.number('start') ?? 0
     return lines
@@ -47,6 +48,7 @@ export const nodeLogRoutes: Routes = {
           (until === undefined || time <= until),
       )
     if (last !== undefined) shown = shown.slice(-last || shown.length)
+
     const first = shown[0]?.index ?? from
     const end = shown.length === 0 ? first : shown.at(-1)!.index + 1
     const data = [cursor(first), ...shown.map(({text}) => text), cursor(end)]

@@ -35,10 +35,12 @@ export const nodeNetworkRoutes: Routes = {
     const iface = call.required('iface')
     const interfaces = interfacesOf(world, node)
     if (interfaces.has(iface)) paramError({iface: 'interface already exists'})
+
     const value = wantedInterface(call, interfaces, iface)
     if (call.required('type').startsWith('OVS')) {
       die("Open VSwitch is not installed (need package 'openvswitch-switch')")
     }
+
     stageInterfaces(world, node, new Map([...interfaces, [iface, value]]))
     return null
   },
@@ -91,6 +93,7 @@ function existing(call: Call, interfaces: Interfaces): Interface {
 function wantedInterface(call: Call, others: Interfaces, iface: string): Interface {
   const checkGateway = (key: string, name: string): void => {
     if (call.text(key) === undefined) return
+
     const owner = [...others].find(([other, value]) => other !== iface && value[key] !== undefined)
     if (owner) paramError({[key]: `${name} already exists on interface '${owner[0]}'.`})
   }
@@ -100,6 +103,7 @@ function wantedInterface(call: Call, others: Interfaces, iface: string): Interfa
   const value: {[key: string]: Json} = {}
   for (const [key, given] of Object.entries(call.params)) {
     if (['delete', 'iface', 'node'].includes(key) || given === undefined || given === null) continue
+
     value[key] = ['autostart', 'bridge_vlan_aware'].includes(key) ? Number(call.flag(key)) : (given as Json)
   }
 
@@ -107,6 +111,7 @@ function wantedInterface(call: Call, others: Interfaces, iface: string): Interfa
   splitCidr(value, '')
   splitCidr(value, '6')
   if (typeof value['address6'] === 'string') checkHostAddress(value['address6'])
+
   const families = [
     ...(value['address'] === undefined ? [] : ['inet']),
     ...(value['address6'] === undefined ? [] : ['inet6']),
@@ -134,9 +139,11 @@ function splitCidr(value: {[key: string]: Json}, suffix: '' | '6'): void {
   const [cidr, address, netmask] = [`cidr${suffix}`, `address${suffix}`, `netmask${suffix}`]
   const given = value[cidr]
   if (typeof given !== 'string' || given === '') return
+
   for (const part of [address, netmask]) {
     if (value[part] !== undefined) paramError({[part]: `${part} conflicts with ${cidr}`})
   }
+
   const [host, length] = given.split('/')
   value[address] = host!
   value[netmask] = length!
@@ -146,6 +153,7 @@ function splitCidr(value: {[key: string]: Json}, suffix: '' | '6'): void {
 /** Only global, unique-local and link-local unicast addresses are valid for a host. */
 function checkHostAddress(address: string): void {
   if (!isIPv6(address)) paramError({address: `${address} is not a valid host IPv6 address.`})
+
   const type = reservedType(address)
   if (type !== undefined) paramError({address: `${address} with type '${type}', cannot be used as host IPv6 address.`})
 }
@@ -161,6 +169,7 @@ function isWanted(call: Call, iface: string, {type}: Interface): boolean {
   const wanted = call.text('type')
   // since release 8, access to bridges is also checked without a filter
   if (wanted === undefined && call.world.release === '7.4') return true
+
   const isBridge = BRIDGES.has(String(type))
   if (isBridge && !call.hasAny(`/sdn/zones/localnetwork/${iface}`, 'SDN.Audit', 'SDN.Use')) return false
   return wanted === undefined || wanted === type || (isBridge && /^any(?:_local)?_bridge$/.test(wanted))
@@ -180,6 +189,7 @@ function vnetEntries(call: Call): readonly Json[] {
 function pendingChanges(active: Interfaces, next: Interfaces): string {
   const [before, after] = [interfacesFile(active), interfacesFile(next)]
   if (before === after) return ''
+
   const patch = structuredPatch(FILE, `${FILE}.new`, before, after, undefined, undefined, {context: 3})
   return formatPatch(patch, FILE_HEADERS_ONLY)
 }

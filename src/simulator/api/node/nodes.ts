@@ -56,6 +56,7 @@ function listEntry(call: Call, figures: Figures, node: NodeRecord, reading: numb
   }
   if (!figures.knows(node.node)) return base
   if (!call.has(`/nodes/${node.node}`, 'Sys.Audit')) return {...base, level: node.level}
+
   const {maxcpu, maxmem, maxdisk, cpu, mem, disk, uptime} = figures.node(node)
   const limits = {...base, level: node.level, maxcpu, maxmem, maxdisk}
   return status === 'offline' ? limits : {...limits, cpu, mem, disk, uptime}

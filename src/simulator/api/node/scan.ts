@@ -45,6 +45,7 @@ export const nodeScanRoutes: Routes = {
     if (shares.length === 0) {
       die(`cifs scan error: do_connect: Connection to ${server} failed (Error NT_STATUS_HOST_UNREACHABLE)`)
     }
+
     return shares.map(({config}) => ({share: String(config['share']), description: ''}))
   },
 
@@ -54,6 +55,7 @@ export const nodeScanRoutes: Routes = {
     if (stores.length === 0) {
       die(`error fetching datastores - 500 Can't connect to ${server}:${call.number('port') ?? 8007}`)
     }
+
     return stores.map(({config}) => ({store: String(config['datastore'])}))
   },
 

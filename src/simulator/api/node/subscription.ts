@@ -17,6 +17,7 @@ export const nodeSubscriptionRoutes: Routes = {
     const record = world.node(node)
     const serverid = serverId(node)
     if (record.level === '') return {status: 'notfound', message: 'There is no subscription key', serverid, url: URL}
+
     const key = world.store.of('nodeConfig').get(`${node}/subscription`)?.['key']
     return {
       status: 'active',
@@ -37,6 +38,7 @@ export const nodeSubscriptionRoutes: Routes = {
     const [, sockets, level] = /^pve(\d)([bcps])-/.exec(key) ?? []
     const record = call.world.node(call.node)
     if (Number(sockets) < record.sockets) die('wrong number of sockets (subscription has less sockets than the server)')
+
     setLevel(call.world, record, level ?? '', key)
     return null
   },

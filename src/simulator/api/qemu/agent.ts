@@ -16,6 +16,7 @@ const plain =
 function commandOf(call: Call): readonly string[] {
   const value = call.params['command']
   if (Array.isArray(value)) return value.map(String)
+
   const text = String(value ?? '')
   return text.includes('\0') ? text.replace(/\0+$/, '').split('\0') : listItems(text)
 }

@@ -39,6 +39,7 @@ export const qemuConsoleRoutes: Routes = {
     await withConfigLock(world, {node, vmid}, {}, () => {
       const guest = loadVm(world, node, vmid)
       if (!call.flag('skiplock')) checkLock(guest)
+
       requireRunning(guest)
     })
     return null

@@ -30,6 +30,7 @@ export const qemuSnapshotRoutes: Routes = {
     const name = call.required('snapname')
     const guest = loadVm(call.world, call.node, call.vmid)
     if (guest.config['lock'] !== undefined) paramError({snapname: `VM is locked (${guest.config['lock']})`})
+
     const {description: _old, ...snapshot} = snapshotOf(guest, name)
     const description = call.text('description')
     updateVm(call.world, guest, {

@@ -47,6 +47,7 @@ export const qemuStatusRoutes: Routes = {
     if (call.text('migratedfrom') !== undefined && !call.isRootPam) {
       paramError({migratedfrom: 'Only root may use this option.'})
     }
+
     const overrule = overruling(call, 'qemu')
     if (isHaManaged(call, 'qemu', vmid)) return requestHaState(call, 'qemu', vmid, 'stop')
     return call.startTask('qmstop', vmid, async (task) => {
@@ -75,6 +76,7 @@ export const qemuStatusRoutes: Routes = {
     const {world, node, vmid} = call
     const guest = requireVm(world, node, vmid)
     if (guest.run?.paused) die('VM is paused - cannot shutdown')
+
     requireRunning(guest)
     return call.startTask('qmreboot', vmid, (task) => rebootVm(world, node, vmid, task, call.number('timeout')))
   },
@@ -94,11 +96,13 @@ export const qemuStatusRoutes: Routes = {
     if (storage !== undefined && !toDisk) {
       paramError({statestorage: "parameter 'statestorage' needs 'todisk' to be set"})
     }
+
     requireRunning(requireVm(world, node, vmid))
     if (toDisk && isHaManaged(call, 'qemu', vmid)) die(`VM ${vmid} is managed by HA`)
     if (toDisk) {
       return call.startTask('qmsuspend', vmid, (task) => hibernateVm(world, node, vmid, task, {skiplock, storage}))
     }
+
     return call.startTask('qmpause', vmid, (task) => pauseVm(world, node, vmid, task, skiplock))
   },
 

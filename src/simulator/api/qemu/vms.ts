@@ -68,6 +68,7 @@ function readConfig(call: Call): Json {
   const name = call.text('snapshot')
   if (name === undefined) return shownConfig(call.world, guest, call.flag('current') ?? false)
   if (call.flag('current')) paramError({snapshot: "cannot use 'snapshot' parameter with 'current'"})
+
   const snapshot = guest.snapshots?.[name] ?? die(`snapshot '${name}' does not exist`)
   return {...shownOptions(snapshot.config), snaptime: snapshot.snaptime, digest: configDigest(call.world, guest)}
 }

@@ -25,9 +25,11 @@ export const sdnFabricRoutes: Routes = {
     const fabric = call.required('id')
     return withSdnLock(call, 'delete sdn fabric failed', () => {
       if (!sdnObjects(call.world, 'fabrics').has(fabric)) die(`fabric '${fabric}' does not exist`)
+
       for (const key of sdnObjects(call.world, 'fabric_nodes').keys()) {
         if (key.startsWith(`${fabric}_`)) call.world.store.of('sdn').delete(`fabric_nodes/${key}`)
       }
+
       call.world.store.of('sdn').delete(`fabrics/${fabric}`)
     })
   },
@@ -79,6 +81,7 @@ function values(call: Call): PropertyRecord {
 function create(call: Call, kind: SdnKind, key: string, name: string): Json | Promise<Json> {
   return withSdnLock(call, 'create sdn fabric object failed', () => {
     if (sdnObjects(call.world, kind).has(key)) die(`${name} already exists`)
+
     call.world.store.of('sdn').put(`${kind}/${key}`, values(call))
   })
 }

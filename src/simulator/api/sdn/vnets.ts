@@ -30,6 +30,7 @@ export const sdnVnetRoutes: Routes = {
     world.checkQuorum(call.node)
     return withSdnLock(call, 'create sdn vnet object failed', () => {
       if (sdnObjects(world, 'vnets').has(id)) die(`sdn vnet object ID '${id}' already defined`)
+
       const vnet = {type: 'vnet', ...values(call)}
       checkVnet(world, id, vnet)
       world.store.of('sdn').put(`vnets/${id}`, vnet)
@@ -48,10 +49,12 @@ export const sdnVnetRoutes: Routes = {
       const hasSubnets = subnetsOf(call).length > 0
       if (vnet['zone'] === undefined) paramError({zone: 'cannot delete zone'})
       if (hasSubnets && vnet['zone'] !== old['zone']) paramError({zone: "can't change zone if subnets exist"})
+
       checkVnet(world, id, vnet)
       if (hasSubnets && vnet['vlanaware'] === 1) {
         paramError({vlanaware: 'vlanaware vnet is not compatible with subnets'})
       }
+
       world.store.of('sdn').put(`vnets/${id}`, vnet)
     })
   },
@@ -60,6 +63,7 @@ export const sdnVnetRoutes: Routes = {
     checkAccess(call, 'SDN.Allocate')
     return withSdnLock(call, 'delete sdn vnet object failed', () => {
       if (subnetsOf(call).length > 0) paramError({vnet: "Can't delete vnet if subnets exists"})
+
       call.world.store.of('sdn').delete(`vnets/${call.required('vnet')}`)
     })
   },
@@ -84,6 +88,7 @@ export const sdnVnetRoutes: Routes = {
       const vnet = call.required('vnet')
       const id = `${String(sdnObjects(world, 'vnets').get(vnet)?.['zone'])}-${cidr.replace('/', '-')}`
       if (sdnObjects(world, 'subnets').has(id)) die(`sdn subnet object ID '${id}' already defined`)
+
       const subnet = {type: 'subnet', vnet, ...values(call)}
       checkSubnet(world, cidr, subnet)
       world.store.of('sdn').put(`subnets/${id}`, subnet)
@@ -158,6 +163,7 @@ function changeAddress(call: Call, action: 'delete' | 'put'): Json {
     ([id, value]) => value['vnet'] === vnet && isInside(ip, address(id).cidr),
   )
   if (!subnet) die(`can't find any subnet for ip ${ip}`)
+
   const key = `ips/${vnet}/${ip}`
   const records = world.store.of('sdn')
   if (action === 'delete') {
@@ -166,6 +172,7 @@ function changeAddress(call: Call, action: 'delete' | 'put'): Json {
   }
 
   if (call.method === 'POST' && records.has(key)) die(`IP '${ip}' already exist`)
+
   const mac = call.text('mac')
   records.put(key, {ip, subnet: subnet[0], vnet, ...(mac !== undefined && {mac})})
   return null

@@ -52,6 +52,7 @@ export const sdnRoutes: Routes = {
     return call.startTask('reloadnetworkall', '', async (task) => {
       await withSdnLock(call, 'reload failed', () => commitSdn(call.world))
       if (token !== undefined && call.flag('release-lock') !== false) releaseSdnLock(call.world, token)
+
       for (const {node} of call.world.members()) {
         if (!call.world.sees(call.node, call.world.node(node))) {
           task.log(`${node}: node is offline`)
@@ -134,6 +135,7 @@ function nounRoutes({kind, id: idKey, check, checkUnused}: Noun): Record<string,
       call.world.checkQuorum(call.node)
       return withSdnLock(call, `create sdn ${idKey} object failed`, () => {
         if (sdnObjects(call.world, kind).has(id)) die(`sdn ${idKey} object ID '${id}' already defined`)
+
         const value = {type, ...given}
         check?.(call.world, id, value)
         call.world.store.of('sdn').put(`${kind}/${id}`, value)

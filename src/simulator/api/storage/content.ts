@@ -33,6 +33,7 @@ export const storageContentRoutes: Routes = {
     if (given.includes(':') && given.split(':', 1)[0] !== storage) {
       paramError({filename: `storage ID mismatch (${given.split(':', 1)[0]} != ${storage})`})
     }
+
     const name = given.slice(given.indexOf(':') + 1)
     const extension = /\.(raw|qcow2|vmdk)$/.exec(name)?.[1]
     const asked = call.text('format')
@@ -73,12 +74,14 @@ export const storageContentRoutes: Routes = {
       findVolume(call.world, address.volid, call.node) ?? die(`volume '${address.volid}' does not exist`)
     if (notes !== undefined) {
       if (content !== 'backup') die('only backups can have notes')
+
       const volume = find()
       call.world.store.of('volumes').update(volumeKey(volume), {notes: notes === '' ? undefined : notes})
     }
 
     if (isProtected !== undefined) {
       if (content !== 'backup') die('only backups can be protected')
+
       const volume = find()
       call.world.store.of('volumes').update(volumeKey(volume), {protected: isProtected || undefined})
     }
@@ -103,6 +106,7 @@ export const storageContentRoutes: Routes = {
     const upid = call.startTask('imgdel', id, (task) => removeVolume(world, task, address))
     const delay = call.number('delay') ?? 0
     if (delay === 0) return upid
+
     const waiting = new AbortController()
     const patience = world.clock.sleep(delay, {signal: waiting.signal, wait: 'patience'}).catch(() => {})
     await Promise.race([world.tasks.ended(upid), patience])
@@ -147,7 +151,9 @@ function pathVolume(call: Call): VolumeAddress {
   if (prefix !== undefined && id !== undefined && prefix !== id) {
     paramError({volume: `storage ID mismatch (${prefix} != ${id})\n`})
   }
+
   if (prefix === undefined && id === undefined) paramError({volume: 'no storage ID specified\n'})
+
   const address = addressOf(call, prefix === undefined ? `${id}:${volume}` : volume)
   const storage = storageOnNode(call.world, address.storage.storage, call.node)
   parseVolumeName(storage, address.volname)
@@ -170,6 +176,7 @@ function removeVolume(world: World, task: Task, {storage, volname, volid}: Volum
   } else {
     die(missingDevice(storage.type, pathOf(storage, parsed), parsed.name))
   }
+
   task.log(`Removed volume '${volid}'`)
 }
 

@@ -31,6 +31,7 @@ export const storageRoutes: Routes = {
     const create = (): Json => {
       if (world.store.of('storages').has(id)) die(`storage ID '${id}' already defined`)
       if (type === 'esxi' && password === undefined) die('missing password')
+
       checkActivation(record, call.node)
       world.store.of('storages').put(id, record)
       return {storage: id, type}
@@ -55,6 +56,7 @@ export const storageRoutes: Routes = {
       if (storage.type === 'pbs' && (lacksPassword || call.text('password') !== undefined)) {
         world.store.of('storages').update(id, {lacksPassword})
       }
+
       return {storage: id, type: storage.type}
     }
 
@@ -69,6 +71,7 @@ export const storageRoutes: Routes = {
       storageConfig(world, id)
       const user = ordered(world).find(({config}) => String(config['base'] ?? '').startsWith(`${id}:`))
       if (user) die(`base storage '${id}' still in use by '${user.storage}'`)
+
       world.store.of('storages').delete(id)
       removeAcl(world, ({path}) => path === `/storage/${id}`)
       for (const {poolid, storages} of [...world.store.of('pools').values()]) {

@@ -30,6 +30,7 @@ export const storageTransferRoutes: Routes = {
       verb: 'upload',
     })
     if (!upload) return die('missing temporary file name')
+
     const algorithm = call.text('checksum-algorithm')
     const checksum = call.text('checksum')
     return call.startTask('imgcopy', '', async (task) => {
@@ -37,10 +38,12 @@ export const storageTransferRoutes: Routes = {
       if (algorithm !== undefined && checksum !== undefined) {
         compareChecksum(task, 'calculating checksum...', upload.digest(algorithm), checksum)
       }
+
       const isHere = node === call.node
       const remote = world.node(node)
       const blocked = isHere ? undefined : world.unreachable(call.node, remote)
       if (blocked) die(`import failed: ssh: connect to host ${remote.ip} port 22: ${blocked.reason}`)
+
       task.log(`target node: ${node}`)
       task.log(`target file: ${target.path}`)
       task.log(`file size is: ${upload.size}`)
@@ -73,11 +76,13 @@ export const storageTransferRoutes: Routes = {
     if (compression !== undefined && content !== 'iso') {
       paramError({compression: `decompression not supported for ${content}`})
     }
+
     const algorithm = call.text('checksum-algorithm')
     const checksum = call.text('checksum')
     return call.startTask('download', target.filename, async (task) => {
       task.log(`downloading ${url} to ${target.path}`)
       if (findVolume(world, target.volid, node)) die(`refusing to override existing file '${target.path}'`)
+
       const fetched = await fetchUrl(url, {algorithm: algorithm ?? 'sha256', signal: task.signal}).catch(
         (error: unknown) => {
           task.log(`wget: ${errorText(error)}`)
@@ -88,10 +93,12 @@ export const storageTransferRoutes: Routes = {
       if (algorithm !== undefined && checksum !== undefined) {
         compareChecksum(task, 'calculating checksum...', fetched.digest, checksum)
       }
+
       if (compression !== undefined) task.log(`decompressing downloaded file from ${target.path}.tmp to ${target.path}`)
       if (!hasRoom(world, target.storage, node, fetched.size)) {
         die(`download failed: unable to write '${target.path}': No space left on device`)
       }
+
       const image = imageAt(url)
       putFile(world, node, target, {size: fetched.size, ...(image ? {inside: {image}} : inside(target, fetched.head))})
       task.log(`download of '${url}' to '${target.path}' finished`)
@@ -133,10 +140,12 @@ export const storageTransferRoutes: Routes = {
       const tag = reference.slice(at + 1)
       const {config, tags, size} = registryImage(reference.slice(0, at))
       if (!tags.includes(tag)) die(`Error reading manifest ${tag}: manifest unknown`)
+
       task.log('Getting image source signatures')
       await download(task, size)
       task.log('Writing manifest to image destination')
       if (!hasRoom(world, target.storage, node, size)) die(`unable to write '${target.path}': No space left on device`)
+
       putFile(world, node, target, {size, inside: {ostype: null, oci: config(tag)}})
     })
   },
@@ -148,6 +157,7 @@ export const storageTransferRoutes: Routes = {
     const template = call.required('template')
     const size = applianceSize(template)
     if (size === undefined) return paramError({template: 'no such template'})
+
     const target = fileTarget(world, node, {
       storage: call.required('storage'),
       content: 'vztmpl',
@@ -190,8 +200,10 @@ function compareChecksum(task: Task, said: string, got: string, expected: string
 
 function inside({content, filename}: FileTarget, head: Buffer) {
   if (content === 'vztmpl') return {inside: templateFacts(filename)}
+
   const seed = content === 'iso' ? readSeed(head) : undefined
   if (seed) return {inside: {seed}}
+
   const descriptor = filename.endsWith('.ova') ? descriptorIn(head) : undefined
   return descriptor === undefined ? {} : {inside: {descriptor}}
 }

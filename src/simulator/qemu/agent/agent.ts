@@ -29,6 +29,7 @@ async function requireAgent(world: World, node: string, vmid: number): Promise<{
   const guest = loadVm(world, node, vmid)
   if (!isAgentEnabled(guest)) die('No QEMU guest agent configured')
   if (!guest.run) die(`VM ${vmid} is not running`)
+
   const {agent, cloudInit, isBootStuck, paused} = guest.run
   const bootSeconds = typeof cloudInit?.agentSeconds === 'number' ? cloudInit.agentSeconds : BOOT_SECONDS
   const isBooting = agent?.bootedAt !== undefined && world.secondsLeft(agent.bootedAt, bootSeconds) > 0
@@ -52,6 +53,7 @@ export async function runCommand(world: World, node: string, vmid: number, comma
   const {guest, answers} = await requireAgent(world, node, vmid)
   const refusal = refusalOf(world, guest, command)
   if (refusal) return {result: {error: refusal}}
+
   const programmed = answers[command]
   if (programmed !== undefined) return {result: programmed}
   if (command === 'fsfreeze-freeze' || command === 'fsfreeze-thaw') {
@@ -74,6 +76,7 @@ function bytesOf(text: string): Buffer {
   if (/[^\0-\u00FF]/.test(text)) {
     die('Wide character in subroutine entry at /usr/share/perl5/PVE/QemuServer/Agent.pm line 1.')
   }
+
   return Buffer.from(text, 'latin1')
 }
 
@@ -85,6 +88,7 @@ function bytesOf(text: string): Buffer {
 async function passWords(world: World, guest: GuestRecord, command: string, words: readonly string[]): Promise<void> {
   const text = words.join('')
   if (Buffer.byteLength(text) - text.length < 2) return
+
   changeAgent(world, guest, (state) => ({...state, stuck: true}))
   await world.clock.sleep(ANSWER_SECONDS, {wait: 'patience'})
   die(`VM ${guest.vmid} qga command '${command}' failed - got timeout`)
@@ -112,6 +116,7 @@ export async function execute(
   const {guest, answers} = await requireAgent(world, node, vmid)
   const stdin = input === undefined ? undefined : bytesOf(input)
   if (command.length === 0 && stdin === undefined) die('command or input-data (or both) required')
+
   await passWords(world, guest, 'guest-exec', command)
   checkRefusal(world, guest, 'exec')
   const pid = guest.run?.agent?.nextPid ?? 1000 + (vmid % 1000)
@@ -124,6 +129,7 @@ export async function execute(
   if (world.guestSystem) {
     const started = await world.guestSystem.start(vmid, command, stdin)
     if ('error' in started) return agentError(started.error)
+
     set({running: true})
     void started.ended.then(({stdout, stderr, ...end}) =>
       set({outcome: {...end, ...kept('out', stdout), ...kept('err', stderr)}}),
@@ -138,6 +144,7 @@ export async function execute(
   const programmed = (found ?? answered ?? runProgram(world, guest, command, input)) as Outcome
   const {seconds, error, ...outcome} = programmed
   if (error !== undefined) return agentError(String(error))
+
   set({
     outcome: {...(outcome['signal'] === undefined && {exitcode: 0}), ...outcome},
     ...(seconds !== undefined && {endsAt: world.clock.nowMs() + (Number(seconds) * 1000) / world.clock.pace}),
@@ -164,6 +171,7 @@ export async function executionStatus(world: World, node: string, vmid: number, 
   const process = guest.run?.agent?.processes?.[pid]
   if (process === undefined) return agentError("Invalid parameter 'pid'")
   if (process.outcome === undefined || (process.endsAt ?? 0) > world.clock.nowMs()) return {exited: 0}
+
   changeAgent(world, guest, ({processes, ...state}) => ({
     ...state,
     processes: Object.fromEntries(Object.entries(processes ?? {}).filter(([other]) => other !== String(pid))),
@@ -204,6 +212,7 @@ export async function readFile(
   checkRefusal(world, guest, 'file-open', 'file-read')
   const content = await contentOf(world, guest, answers, file)
   if (typeof content === 'string') return agentError(`failed to open file '${file}' (mode: 'r'): ${content}`)
+
   const bytes = content.subarray(offset)
   const read = bytes.subarray(0, Math.min(count ?? MAX_READ_BYTES, MAX_READ_BYTES))
   return {
@@ -216,6 +225,7 @@ export async function readFile(
 /** The content of a file, or an error message. */
 async function contentOf(world: World, guest: GuestRecord, answers: Answers, file: string): Promise<Buffer | string> {
   if (world.guestSystem) return world.guestSystem.readFile(guest.vmid, file)
+
   const given = ((answers['files'] ?? {}) as Answers)[file]
   const content = fileContent(world, guest, file) ?? (given === undefined ? undefined : String(given))
   return content === undefined ? 'No such file or directory' : Buffer.from(content, 'latin1')

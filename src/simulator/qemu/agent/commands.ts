@@ -61,6 +61,7 @@ export function refusalOf(world: World, {behaviour, vmid, run}: GuestRecord, com
   if (behaviour?.system?.agent === 'restricted' && /^(?:exec|file-)/.test(command)) {
     return disabled(command, 'the command is not allowed')
   }
+
   return run?.agent?.frozen && !WHILE_FROZEN.has(command)
     ? disabled(command, 'the agent is in frozen state')
     : undefined

@@ -99,6 +99,7 @@ function disksOf({config}: GuestRecord): readonly string[] {
 function fileSystems(guest: GuestRecord): Json {
   const all = disksOf(guest).map((name, index) => fileSystem(guest, name, index))
   if (!guest.behaviour?.readOnlyRoot) return all
+
   const [first, ...others] = all
   const full = {'total-bytes': 2 ** 28, 'used-bytes': 2 ** 28}
   return [

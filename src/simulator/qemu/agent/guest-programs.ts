@@ -27,6 +27,7 @@ export function runProgram(
   if (String(guest.config['ostype']).startsWith('w') && program.startsWith('/')) return cannotStart(program)
   if (systemOf(world, guest.vmid).agent === 'confined') {
     if (program.endsWith('cloud-init')) return cannotStart(program, 'Permission denied')
+
     const log = words.find((word) => word.startsWith('/var/log/'))
     if (log !== undefined) return {exitcode: 1, 'err-data': `${program}: ${log}: Permission denied\n`}
   }
@@ -39,6 +40,7 @@ export function runProgram(
 
     case 'cloud-init': {
       if (!hasCloudInit(guest)) return cannotStart('cloud-init')
+
       const {exitCode, stdout} = cloudInitStatus(world, guest)
       return {exitcode: exitCode, 'out-data': stdout}
     }

@@ -35,6 +35,7 @@ export function parseNet(text: string): Net {
   for (const name of MODELS) {
     const value = rest.get(name)
     if (value === undefined) continue
+
     model = name
     mac = value
     rest.delete(name)

@@ -104,6 +104,7 @@ export function optionPrivileges(
   if (/^net\d+$/.test(key)) return {all: ['VM.Config.Network']}
   if (isCloudInitKey(key)) return {any: ['VM.Config.Cloudinit', 'VM.Config.Network']}
   if (key === 'vmstate') return {all: ['VM.Config.Disk', 'VM.PowerMgmt']}
+
   const all = PRIVILEGES.get(key)
   return all ? {all} : 'root'
 }

@@ -13,6 +13,7 @@ export type Pending = NonNullable<GuestRecord['pending']>
 /** The guest with all pending changes applied, when it stops or starts. */
 export function applyPending(world: World, guest: GuestRecord): GuestRecord {
   if (!guest.pending) return guest
+
   let config = guest.config
   for (const [key, value] of Object.entries(guest.pending)) {
     if (value === null) config = deleteOption(world, guest, config, key, guest.forcedDeletions?.includes(key) ?? false)
@@ -37,8 +38,10 @@ export function deleteOption(
 ): GuestConfig {
   const old = config[key]
   if (old === undefined) return config
+
   const rest = withOptions(config, {[key]: null})
   if (!isDriveKey(key)) return rest
+
   const drive = parseDrive(old)
   if (isPlainCdrom(drive)) return rest
   if (force || isCloudInit(drive)) {
@@ -60,6 +63,7 @@ export function replaceOption(
   const old = config[key]
   const next = withOptions(config, {[key]: value})
   if (old === undefined || !isDriveKey(key)) return next
+
   const before = parseDrive(old)
   if (before.file === parseDrive(value).file || isPlainCdrom(before)) return next
   if (isCloudInit(before)) {
@@ -78,10 +82,12 @@ function destroyDisk(world: World, guest: GuestRecord, drive: Drive): void {
 /** Adds a disk with the next free `unusedN`, unless it is already listed as unused. */
 export function registerUnused(config: GuestConfig, drive: Drive): GuestConfig {
   if (!splitVolid(drive.file)) return config
+
   const isUsed = Object.entries(config).some(
     ([key, value]) => (/^unused\d+$/.test(key) || isDriveKey(key)) && parseDrive(value).file === drive.file,
   )
   if (isUsed) return config
+
   for (let index = 0; index < 256; index++) {
     const key = `unused${index}`
     if (config[key] === undefined) return withOptions(config, {[key]: drive.file})

@@ -10,6 +10,7 @@ export function parseProperties(text: string, headKeys: readonly string[]): Prop
   const result: PropertyString = {properties: new Map()}
   for (const part of text.split(',')) {
     if (part === '') continue
+
     const at = part.indexOf('=')
     const key = at === -1 ? undefined : part.slice(0, at)
     if (key === undefined && result.head === undefined) result.head = part

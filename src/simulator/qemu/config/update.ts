@@ -69,6 +69,7 @@ export async function updateInBackground(call: Call): Promise<string | null> {
     return Promise.resolve()
   })
   if (delay === undefined) return upid
+
   await Promise.race([world.tasks.ended(upid), world.clock.sleep(delay, {wait: 'patience'})])
   const status = world.tasks.get(upid)?.status
   if (status === undefined) return upid
@@ -79,6 +80,7 @@ export async function updateInBackground(call: Call): Promise<string | null> {
 /** In a task, all errors of parameters become one text. */
 function flat(error: unknown): unknown {
   if (!(error instanceof PveError) || !error.errors) return error
+
   const lines = Object.entries(error.errors).map(([key, text]) => `${key}: ${text.replace(/\n$/, '')}`)
   return new PveError(500, [`${error.status} ${error.message}`, ...lines].join('\n'))
 }
@@ -95,6 +97,7 @@ function prepare(call: Call): Change {
   const options = optionParams(world, call.params)
   const password = options['cipassword']
   if (password !== undefined) options['cipassword'] = encryptPassword(String(password))
+
   const summary = Object.entries(call.params)
     .filter(([key]) => !['node', 'vmid', 'digest', 'background_delay'].includes(key))
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -102,10 +105,12 @@ function prepare(call: Call): Change {
     .join(' ')
   const skiplock = call.flag('skiplock') ?? false
   if (skiplock && !call.isRootPam) paramError({skiplock: 'Only root may use this option.'})
+
   checkSshKeys(options['sshkeys'])
   const deletions = call.list('delete').map((key) => (key === 'cdrom' ? 'ide2' : key))
   const reverts = call.list('revert')
   if (deletions.length === 0 && reverts.length === 0 && Object.keys(options).length === 0) die('no options specified')
+
   checkMetaUntouched(call)
   checkKeys(call, options, deletions, reverts)
   checkDriveOptions(options)
@@ -141,6 +146,7 @@ function checkKeys(
     if (reverts.includes(key)) {
       paramError({revert: `you can't use '-delete ${key}' and '-revert ${key}' at the same time`})
     }
+
     if (!optionExists(world, key)) paramError({delete: `unknown option '${key}'`})
   }
 }
@@ -157,6 +163,7 @@ function normalise(call: Call, options: Record<string, number | string>): void {
 function checkHookscript({world, node}: Call, volid: string): void {
   const parts = splitVolid(volid)
   if (!parts) paramError({hookscript: `unable to parse volume ID '${volid}'\n`})
+
   const wrong = (text: string): never => paramError({hookscript: `${text}\n`})
   let content: string
   try {
@@ -173,6 +180,7 @@ function checkHookscript({world, node}: Call, volid: string): void {
 /** Encrypts a password, unless it is already a hash of crypt(3). */
 function encryptPassword(text: string): string {
   if (/^\$(?:[156]|2[ay])(?:\$.+){2}/.test(text)) return text
+
   const salt = randomBytes(6).toString('hex')
   return `$5$${salt}$${createHash('sha256')
     .update(salt + text)
@@ -189,6 +197,7 @@ async function locked(call: Call, change: Change, then: (apply: Apply) => Promis
     checkDigest(world, guest, change.digest)
     const wakesFromDisk = change.deletions.includes('vmstate') && guest.config['lock'] === 'suspended'
     if (!change.skiplock && !wakesFromDisk) checkLock(guest)
+
     const complete = withReverts(guest, {
       ...change,
       ...(wakesFromDisk && {deletions: [...change.deletions, 'lock', 'runningmachine', 'runningcpu']}),
@@ -213,6 +222,7 @@ function withReverts(guest: GuestRecord, change: Change): Change {
 
 function checkBalloon(guest: GuestRecord, {options}: Change): void {
   if (options['memory'] === undefined && options['balloon'] === undefined) return
+
   const next = (key: string): number | string | undefined => options[key] ?? guest.pending?.[key] ?? guest.config[key]
   const memory = Number.parseInt(String(next('memory') ?? 512).replace('current=', ''), 10)
   const balloon = Number(next('balloon') ?? 0)
@@ -226,9 +236,11 @@ async function applyChange(call: Call, change: Change, progress: Progress, task?
   const warn = (text: string): void => (task ? task.log(text) : undefined)
   const order = new BootOrder(loadVm(world, node, vmid), change.deletions.includes('boot'))
   for (const key of change.deletions) planDeletion(call, change, key, {order, warn, upid})
+
   for (const [key, value] of Object.entries(change.options)) {
     await planValue(call, change, key, value, {order, progress, upid})
   }
+
   dropUnchanged(call, upid)
   const guest = loadVm(world, node, vmid)
   if (!guest.pending) return
@@ -255,6 +267,7 @@ class BootOrder {
   /** The new value of `boot` without a device; undefined if the order did not contain it. */
   without(device: string): string | undefined {
     if (this.isDeleted || !this.devices.includes(device)) return undefined
+
     this.devices = this.devices.filter((other) => other !== device)
     return this.text
   }
@@ -262,6 +275,7 @@ class BootOrder {
   /** The new value of `boot` with a device at the end; undefined if there is no boot order or no change. */
   with(device: string): string | undefined {
     if (this.devices.length === 0 || this.devices.includes(device)) return undefined
+
     this.devices = [...this.devices, device]
     return this.text
   }
@@ -290,6 +304,7 @@ function planDeletion(
   delete pending[key]
   const boot = order.without(key)
   if (boot !== undefined) pending['boot'] = boot
+
   const config = guest.config
   if (/^unused\d+$/.test(key)) {
     const {file} = parseDrive(value)
@@ -311,6 +326,7 @@ function planDeletion(
   const kept = isDriveKey(key) && waiting !== undefined ? registerUnused(config, parseDrive(waiting)) : config
   const forced = new Set(guest.forcedDeletions)
   if (change.force) forced.add(key)
+
   updateVm(
     world,
     guest,
@@ -338,6 +354,7 @@ function removeUnused(call: Call, guest: GuestRecord, key: string, file: string,
   )
   const volume = splitVolid(file) && findVolume(world, file, node)
   if (volume && volume.vmid === guest.vmid && !isInSnapshot) freeVolume(world, volumeKey(volume))
+
   updateVm(world, guest, {
     config: withOptions(guest.config, {[key]: null}),
     pending: Object.keys(pending).length > 0 ? pending : undefined,
@@ -355,14 +372,17 @@ async function planValue(
   const guest = loadVm(world, node, vmid)
   const waiting = guest.pending?.[key]
   if (waiting === given) return
+
   let value = given
   let config = guest.config
   const extra: Record<string, number | string> = {}
   if (isDriveKey(key)) {
     const drive = parseDrive(given)
     if (config[key] !== undefined) checkDriveChange(call, config[key])
+
     checkDriveChange(call, given)
     if (waiting !== undefined && waiting !== null) config = registerUnused(config, parseDrive(waiting))
+
     const made = await createDisks(
       world,
       {node, vmid, options: {[key]: given}, config: {...config, ...pendingValues(guest)}},
@@ -421,9 +441,11 @@ function dropUnchanged(call: Call, upid: string | undefined): void {
   const {world, node, vmid} = call
   const guest = loadVm(world, node, vmid)
   if (!guest.pending) return
+
   const entries = Object.entries(guest.pending).filter(([key, value]) =>
     value === null ? guest.config[key] !== undefined : guest.config[key] !== value,
   )
   if (entries.length === Object.keys(guest.pending).length) return
+
   updateVm(world, guest, {pending: entries.length > 0 ? Object.fromEntries(entries) : undefined}, upid)
 }

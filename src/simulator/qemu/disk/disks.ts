@@ -59,10 +59,12 @@ export async function createDisks(world: World, request: DiskRequest, progress: 
     for (const key of DRIVE_KEYS) {
       const value = request.options[key]
       if (value === undefined) continue
+
       options[key] = printDrive(await createDisk(world, request, key, parseDrive(value), volumes, progress))
     }
   } catch (error) {
     for (const volume of volumes) freeVolume(world, volumeKey(volume))
+
     throw error
   }
 
@@ -95,6 +97,7 @@ async function createDisk(
         ? await createImage(world, request, key, drive, storage, bytes, volumes, progress)
         : await importImage(world, request, key, drive, storage, source, progress)
     if (source !== undefined) volumes.push(volume)
+
     // a new disk is recorded with the requested size, even if the storage has rounded it up
     const size = source === undefined && key !== 'efidisk0' && key !== 'tpmstate0' ? bytes : volume.size
     const created = withProperties(plain, {size: formatDiskSize(size)}, volume.volid)
@@ -104,6 +107,7 @@ async function createDisk(
 
   const volid = splitVolid(drive.file)
   if (!volid) return drive
+
   const storage = storageOnNode(world, volid.storage, request.node)
   const volume = findVolume(world, drive.file, request.node) ?? die(missingVolume(storage, drive.file))
   return withProperties(drive, {size: isCloudInit(drive) ? null : formatDiskSize(guestSize(volume))})
@@ -133,6 +137,7 @@ async function createCloudInit(
     ([other, {file}]) => other !== key && isCloudInit({file, properties: new Map()}),
   )
   if (attached) die(`${key} - cloud-init drive is already attached at '${attached[0]}'`)
+
   const storage = storageConfig(world, storageId)
   const isFile = storageType(storage.type).layout === 'file'
   const format = drive.properties.get('format') ?? (isFile ? 'qcow2' : 'raw')
@@ -147,6 +152,7 @@ async function createCloudInit(
   })
   volumes.push(volume)
   for (const line of createdLogLines(world, volume)) progress.log(line)
+
   await progress.sleep(ALLOCATE_SECONDS)
   return {drive: withProperties(drive, {format: null, media: 'cdrom'}, volume.volid), volume}
 }
@@ -178,6 +184,7 @@ async function createImage(
   // Listed at once, so that the volume is freed if the task fails while it is allocated.
   volumes.push(volume)
   for (const line of createdLogLines(world, volume)) progress.log(line)
+
   await progress.sleep(ALLOCATE_SECONDS)
   if (key === 'efidisk0') await copyData({total: sizeBytes, data: 0}, progress)
   return volume
@@ -188,6 +195,7 @@ function imageFormat(world: World, storageId: string, drive: Drive): string {
   const storage = storageConfig(world, storageId)
   const wanted = drive.properties.get('format')
   if (wanted === undefined) return defaultFormat(storage)
+
   const formats = validFormats(storage).filter((format) => format !== 'subvol')
   return formats.includes(wanted) || storageType(storage.type).layout === 'file' ? wanted : defaultFormat(storage)
 }
@@ -202,6 +210,7 @@ async function importSource(
   const foreign = await foreignDisk(world, node, source)
   if (foreign?.isInArchive === true) progress.log(`extracting ${source}`)
   if (foreign !== undefined) return {...foreign, format: 'vmdk'}
+
   const volid = splitVolid(source) ?? die(`importing from '${source}' failed: No such file or directory`)
   const storage = storageOnNode(world, volid.storage, node)
   const volume = findVolume(world, source, node) ?? die(missingVolume(storage, source))
@@ -238,6 +247,7 @@ async function importImage(
     dataBytes: from.used,
   })
   for (const line of createdLogLines(world, volume)) progress.log(line)
+
   const writer = writingTo(world, progress, [volume], copySeconds(from.used))
   await progress.sleep(ALLOCATE_SECONDS)
   try {

@@ -64,6 +64,7 @@ function moveToStorage(call: Call, storage: string): string {
     }
 
     if (inSnapshot && isDeleting) die("you can't move a disk with snapshots and delete the source")
+
     storageOnNode(world, storage, node)
     return source
   }
@@ -73,6 +74,7 @@ function moveToStorage(call: Call, storage: string): string {
     withConfigLock(world, {node, vmid}, {task}, async () => {
       const {guest, drive, inSnapshot} = check()
       if (inSnapshot) task.log('moving disk with snapshots, snapshots will not be moved!')
+
       const volume =
         findVolume(world, drive.file, node) ??
         die(missingVolume(storageOnNode(world, splitVolid(drive.file)!.storage, node), drive.file))
@@ -161,6 +163,7 @@ async function copyTo(
     })
     for (const line of createdLogLines(world, copy)) task.log(line)
     if (isCloudInit(drive)) return copy
+
     const data = dataOf(world, volume)
     const mirrorSeconds = Math.max(1, Math.round(copySeconds(volume.used, bwlimit)))
     const writer = writingTo(world, task, [copy], isRunning ? mirrorSeconds : copySeconds(data, bwlimit))
@@ -169,6 +172,7 @@ async function copyTo(
     return copy
   } catch (error) {
     if (copy) freeVolume(world, volumeKey(copy))
+
     throw new PveError(500, `storage migration failed: ${errorText(error)}`)
   }
 }
@@ -212,6 +216,7 @@ function reassign(call: Call, targetId: number): string {
     if (!volume || !volumeSupports(world, volume, 'rename')) {
       die(`Can't reassign disk '${key}' as the storage does not support it`)
     }
+
     return {source, target}
   }
 

@@ -24,6 +24,7 @@ export async function resizeQemu(call: Call): Promise<string | null> {
   const {world, node, vmid} = call
   const skiplock = call.flag('skiplock') ?? false
   if (skiplock && !call.isRootPam) paramError({skiplock: 'Only root may use this option.'})
+
   const key = call.required('disk')
   const size = call.required('size')
   const digest = call.text('digest')
@@ -32,17 +33,20 @@ export async function resizeQemu(call: Call): Promise<string | null> {
       const guest = loadVm(world, node, vmid)
       checkDigest(world, guest, digest)
       if (!skiplock) checkLock(guest)
+
       const value = guest.config[key] ?? die(`disk '${key}' does not exist`)
       const drive = parseDrive(value)
       const volid = splitVolid(drive.file)
       if (drive.properties.get('snapshot') === '1') die(`can't resize volume: ${drive.file} if snapshot exists`)
       if (isCdrom(drive) || !volid) die("you can't resize a cdrom")
+
       call.check(`/storage/${volid.storage}`, 'Datastore.AllocateSpace')
       const storage = storageOnNode(world, volid.storage, node)
       const volume = findVolume(world, drive.file, node) ?? die(missingVolume(storage, drive.file))
       const bytes = newSize(volume, size)
       checkFormat(world, volume, Object.keys(guest.snapshots ?? {}).length > 0)
       if (bytes !== volume.size) await grow(world, task, volume, bytes, guest.run !== undefined)
+
       setVmOptions(
         world,
         node,
@@ -53,6 +57,7 @@ export async function resizeQemu(call: Call): Promise<string | null> {
     }),
   )
   if (world.release !== '7.4') return upid
+
   await world.tasks.ended(upid)
   const status = world.tasks.get(upid)?.status
   return status === undefined || status === 'OK' ? null : die(status)

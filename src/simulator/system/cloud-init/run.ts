@@ -31,6 +31,7 @@ type Outcome = Omit<CloudInitRun, 'downNics'>
 export function runCloudInit(world: World, guest: GuestRecord): void {
   const {behaviour, config, run, vmid} = guest
   if (!behaviour || !run || run.isBootStuck) return
+
   const seed = attachedSeed(world, guest)
   if (!seed && !cloudInitDrive(config)) return
 
@@ -47,6 +48,7 @@ export function runCloudInit(world: World, guest: GuestRecord): void {
   }
 
   if (seed) outcome = withStatus(world, vmid, seed, outcome)
+
   world.store.of('guests').update(vmid, {run: {...run, cloudInit: {...outcome, downNics}}})
 }
 
@@ -120,6 +122,7 @@ function applySeed(world: World, guest: GuestRecord, seed: Seed, isOnline: boole
   if (failed.some(({text}) => isInstaller(text))) {
     messages.push(`E: Unable to locate package ${AGENT_PACKAGE}`, AGENT_INSTALL_FAILED)
   }
+
   if (failed.length > 0) {
     const names = failed.map(({name}) => name).join(',')
     const message = `Runparts: ${failed.length} failures (${names}) in ${scripts.length} attempted commands`
@@ -147,6 +150,7 @@ function stageLine(stage: string, seconds: number): CloudInitRun['output'][numbe
 function writeFiles(world: World, vmid: number, written: UserData['files']): void {
   const files = new Map(Object.entries(systemOf(world, vmid).files ?? {}))
   for (const {append, content, path} of written) files.set(path, append ? (files.get(path) ?? '') + content : content)
+
   changeSystem(world, vmid, {files: Object.fromEntries(files)})
 }
 
@@ -165,6 +169,7 @@ export function scriptFails(script: string): boolean {
   for (const line of script.split('\n')) {
     if (/^(?:set|#!\S+) -\w*e/.test(line)) stopsAtError = true
     if (/^\s*(?:#|$)/.test(line)) continue
+
     const [, subshell, exitCode] = /^((?:ba)?sh -c ['"]?)?exit (\d+)/.exec(line) ?? []
     hasFailed = Number(exitCode ?? 0) !== 0 || /^(?:\/usr)?(?:\/bin\/)?false\s*$/.test(line)
     const exits = exitCode !== undefined && subshell === undefined

@@ -19,6 +19,7 @@ export function hasCloudInit({config, run}: GuestRecord): boolean {
 
 function isRunning(world: World, {run}: GuestRecord): boolean {
   if (run?.cloudInit === undefined) return false
+
   const {seconds} = run.cloudInit
   return seconds === 'never' || world.secondsLeft(run.startedAt, seconds) > 0
 }
@@ -36,6 +37,7 @@ function resultWith(errors: readonly string[]): string {
 /** The content of `STATUS_PATH`, without the times of the stages; undefined without cloud-init. */
 export function statusFile(world: World, guest: GuestRecord): string | undefined {
   if (!hasCloudInit(guest)) return undefined
+
   const stage = isRunning(world, guest) ? 'modules-final' : null
   return `${JSON.stringify({v1: {datasource: DATA_SOURCE, stage}}, undefined, 1)}\n`
 }
@@ -44,6 +46,7 @@ export function statusFile(world: World, guest: GuestRecord): string | undefined
 export function seedStatus(world: World, {run, vmid}: GuestRecord): SeedStatus {
   const seconds = run?.cloudInit?.statusSeconds ?? 'never'
   if (!run || seconds === 'never' || world.secondsLeft(run.startedAt, seconds) > 0) return 'running'
+
   const {seedErrors = []} = systemOf(world, vmid)
   return seedErrors.length === 0 ? 'done' : 'failed'
 }
@@ -52,6 +55,7 @@ export function seedStatus(world: World, {run, vmid}: GuestRecord): SeedStatus {
 export function seedStatusFile(world: World, guest: GuestRecord): string | undefined {
   const status = seedStatus(world, guest)
   if (status === 'running') return undefined
+
   const details = status === 'failed' ? resultWith(systemOf(world, guest.vmid).seedErrors ?? []) : ''
   return `${STATUS_PREFIX}${status}\n${details}`
 }
@@ -61,6 +65,7 @@ export function cloudInitStatus(world: World, guest: GuestRecord): CommandResult
   const header = (status: string, extended = status): string =>
     `status: ${status}\nextended_status: ${extended}\ndetail: ${DATA_SOURCE}\n`
   if (isRunning(world, guest)) return success(`${header('running')}errors: []\n`)
+
   const errors = (guest.run?.cloudInit?.errors ?? []).map((error) => `\t- ${error}\n`)
   if (errors.length === 0 && guest.run?.config?.['ciuser'] !== undefined) {
     const details = `errors: []\nrecoverable_errors:\nDEPRECATED:\n\t- ${USER_DEPRECATION}\n`

@@ -46,6 +46,7 @@ function partsOf(data: string): Part[] {
   const {headers, body} = splitMessage(data)
   const boundary = /^content-type: *multipart\/mixed;\s*boundary="?([^"\r\n]+)/im.exec(headers)?.[1]
   if (boundary === undefined) return [{name: 'part-001', text: data}]
+
   const messages = body.split(`--${boundary}`).slice(1, -1)
   return messages.flatMap((message, index) => {
     const isNested = /^content-type: *multipart/im.test(splitMessage(message).headers)
@@ -79,6 +80,7 @@ function configOf(text: string): Readonly<Record<string, unknown>> {
 
 function fileOf(entry: unknown): UserData['files'][number] | undefined {
   if (!isRecord(entry) || typeof entry['path'] !== 'string') return undefined
+
   const {append, content = '', encoding, path} = entry
   const textEncoding = /b(?:ase)?64/.test(String(encoding)) ? 'base64' : 'utf8'
   const bytes = content instanceof Uint8Array ? Buffer.from(content) : Buffer.from(String(content), textEncoding)

@@ -43,6 +43,7 @@ export class FireLab {
     const certificate = await selfSigned('localhost')
     this.s3 = await S3Server.start(certificate)
     for (const [key, data] of quickRepository()) this.s3.objects.set(key, data)
+
     await this.docker.start()
     this.#logRestic()
     this.site = await Site.start(OLD_CLUSTER, this.at('old'), this.#env)
@@ -64,6 +65,7 @@ export class FireLab {
     removeFolder(this.at('srv'))
     this.s3.objects.clear()
     for (const [key, data] of this.#offSite) this.s3.objects.set(key, data)
+
     fs.writeFileSync(this.at('restic.log'), '')
     this.site = await Site.start(NEW_NODE, this.at('new'), this.#env)
   }

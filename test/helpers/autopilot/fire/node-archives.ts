@@ -31,6 +31,7 @@ export class NodeArchives {
     this.programs = path.join(folder, 'bin')
     this.#files = path.join(folder, 'archives')
     for (const name of [onNode, this.programs, this.#files]) fs.mkdirSync(name, {recursive: true})
+
     const token = `${simulator.tokenId}=${simulator.tokenSecret}`
     // The simulator has no files, so commands that handle an archive run on this machine.
     const ssh = [
@@ -51,6 +52,7 @@ export class NodeArchives {
     const volumes = this.simulator.world.store.of('volumes')
     for (const [name, key] of this.#listed) {
       if (volumes.has(key) && fs.existsSync(this.#at(name))) continue
+
       volumes.delete(key)
       fs.rmSync(this.#at(name), {force: true})
       this.#listed.delete(name)
@@ -59,6 +61,7 @@ export class NodeArchives {
     for (const volume of volumes.values()) {
       if (volume.content === 'backup' && !this.#listed.has(fileName(volume))) this.#list(volume, this.#write(volume))
     }
+
     const arrived = this.names().filter((name) => !name.endsWith('.tmp') && !this.#listed.has(name))
     for (const name of arrived) this.#list(this.#read(name), name)
     return arrived

@@ -81,6 +81,7 @@ export class Site {
   /** Sends SIGKILL to the running command and its process group. */
   kill(): void {
     if (this.#running?.exitCode === null) process.kill(-this.#running.pid!, 'SIGKILL')
+
     this.#running = undefined
   }
 

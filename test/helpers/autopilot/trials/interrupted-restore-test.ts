@@ -29,6 +29,7 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
     if (--left === 0) child.kill('SIGKILL')
     return guests.follow(request)
   }
+
   await once(child, 'exit')
   cluster.intercept = guests.follow
   const {exitCode, stdout} = await lab.start('restore-test', 'db')

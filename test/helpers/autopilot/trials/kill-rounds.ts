@@ -53,6 +53,7 @@ export async function killRounds({
     for (let round = 0; round < rounds && broken.length === 0; round++) {
       const client = await start(stateDir)
       if (round > 0) broken.push(...(await lost(client.options, load)).map((line) => `round ${round}: ${line}`))
+
       const working = Promise.all(
         Array.from({length: WRITERS}, (_, writer) => write(client.options, load, round, writer)),
       )
@@ -94,6 +95,7 @@ async function write(options: SimulatorClientOptions, load: Load, round: number,
     known.requested = value
     const reply = await asking
     if (!reply) return false
+
     delete known.requested
     if (reply.status === 200) {
       known.acknowledged = value
@@ -114,6 +116,7 @@ async function write(options: SimulatorClientOptions, load: Load, round: number,
     const made = await ask('POST', '/nodes/pve1/qemu', {vmid: String(vmid), memory: '64', scsi0: 'data:1'})
     if (!made) return
     if (made.status !== 200) continue
+
     load.creations.set(made.data, vmid)
     load.writes++
     const description: Known = {acknowledged: undefined}
@@ -130,6 +133,7 @@ async function lost(options: SimulatorClientOptions, load: Load): Promise<string
   const compare = (what: string, known: Known, found: string | undefined): void => {
     const possible = 'requested' in known ? [known.acknowledged, known.requested] : [known.acknowledged]
     if (!possible.includes(found)) missing.push(`${what} is ${found}, not ${possible.join(' or ')}`)
+
     // The value that was read is now the known state.
     known.acknowledged = found
     delete known.requested
@@ -139,9 +143,11 @@ async function lost(options: SimulatorClientOptions, load: Load): Promise<string
     (await get('/pools')).data.map(({poolid, comment}: {poolid: string; comment?: string}) => [poolid, comment]),
   )
   for (const [poolid, known] of load.pools) compare(`pool ${poolid}`, known, pools.get(poolid))
+
   for (const [vmid, known] of load.descriptions) {
     compare(`the description of ${vmid}`, known, (await get(`/nodes/pve1/qemu/${vmid}/config`)).data?.description)
   }
+
   for (const [upid, vmid] of load.creations) {
     const {status, data} = await get(`/nodes/pve1/tasks/${encodeURIComponent(upid)}/status`)
     if (status !== 200 || data.status !== 'stopped') {

@@ -72,6 +72,7 @@ class KilledRuns {
     })
     let text = ''
     for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
+
     const kill = (): boolean => child.kill('SIGKILL')
     let left = isKilled ? this.random.between(1, MAX_REQUESTS) : Number.POSITIVE_INFINITY
     this.cluster.intercept = () => void (--left === 0 && kill())
@@ -123,6 +124,7 @@ export async function killedRuns({
     const {exitCode, text} = await lab.finish(argv)
     if (exitCode !== 0) broken.push(`round ${round}: ${argv.join(' ')} ended with ${exitCode}: ${text}`)
   }
+
   try {
     await expectOk(0, ['backup', 'run'])
     for (let round = 1; round <= rounds && broken.length === 0; round++) {
@@ -132,6 +134,7 @@ export async function killedRuns({
       const killed = await lab.run(command, true)
       // A backup of something half restored is refused, and must not count.
       if (random.chance(0.5)) await lab.finish(['backup', 'run'])
+
       await expectOk(round, killed.exitCode === null && random.chance(0.5) ? command : ['resume'])
       await expectOk(round, ['resume'])
       await expectOk(round, ['backup', 'run'])

@@ -105,6 +105,7 @@ class World {
         this.broken.push(`${replica.service} was backed up in the middle of a restore`)
       }
     }
+
     this.storage.onDelete = ({isCorrupt, receipt, service}) => {
       const newer = this.storage.of(service).filter((other) => !other.isCorrupt && other.receipt.time > receipt.time)
       if (!isCorrupt && newer.length < KEPT) {
@@ -133,6 +134,7 @@ class World {
 
   setCalm(isCalm: boolean): void {
     if (!isCalm && this.#calmSince !== undefined) this.calm.push({from: this.#calmSince, to: this.now})
+
     this.#calmSince = isCalm ? (this.#calmSince ?? this.now) : undefined
   }
 
@@ -185,6 +187,7 @@ class World {
           })
           .andThen((restored) => {
             if (this.storage.isOffline) return err({...failure('unreachable', 'nas is offline'), isPartial: true})
+
             service.content = source.contents.revision
             return ok(restored)
           }),
@@ -233,27 +236,35 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     world.storage.isOffline = world.now < world.offlineUntil
     world.setCalm(daemon !== undefined && !world.storage.isOffline)
   }
+
   const serve = (): void => {
     daemon = world.start()
     void new Daemon(daemon.autopilot, () => {}).run(signal)
     review()
   }
+
   const restore = async (service: ServiceSettings, {autopilot}: Process): Promise<void> => {
     const backup = await chooseBackup(autopilot, service)
     if (backup.isErr()) return
+
     world.chosen.add(backup.value.id)
     await new RestoreRuns(autopilot).restore(service, {from: backup.value, inPlace: true})
   }
+
   const sabotage = (harm: (replica: StoredReplica) => void): void => {
     const replica = random.pick(world.storage.replicas.filter(({receipt}) => !world.chosen.has(receipt.id)))
     if (replica !== undefined) harm(replica)
+
     void checkPromise(world)
   }
+
   const remove = (replica: StoredReplica): void => {
     const findings = new Catalog(database, () => world.now).openFindings(replica.service)
     if (replica.isCorrupt && findings.some(({code}) => code === 'replica-damaged')) world.cleanedUp.add(replica)
+
     world.storage.remove(replica)
   }
+
   const acts: readonly (() => void)[] = [
     () => void new BackupRuns(world.start().autopilot).start([random.pick(SETTINGS.services)], options),
     () => void restore(random.pick(SETTINGS.services), world.start()),
@@ -262,6 +273,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     () => {
       const service = world.services.get(random.pick(NAMES))!
       if (service.content !== undefined) service.content++
+
       service.version = 1
     },
     () => {
@@ -275,8 +287,10 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     () => {
       const killed = random.pick([...world.processes])
       if (killed === undefined) return
+
       world.kill(killed)
       if (killed !== daemon) return
+
       daemon = undefined
       world.at(world.now + random.between(0, 20) * MINUTE, serve)
       review()
@@ -286,6 +300,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   for (let count = random.between(6, 22); count > 0; count--) {
     world.at(START + random.between(10, 170) * MINUTE, random.pick(acts))
   }
+
   await world.until(START + 4.4 * HOUR)
   world.setCalm(false)
   await checkPromise(world)
@@ -318,6 +333,7 @@ async function checkPromise(world: World): Promise<void> {
   for (const service of SETTINGS.services) {
     const {findings = [], state} = statuses.find(({name}) => name === service.name)!
     if (state !== 'ok') continue
+
     const isDeletionReported = findings.some(({kind}) => kind === 'history-deleted')
     const candidates = isDeletionReported
       ? world.made.filter((replica) => world.storage.replicas.includes(replica))

@@ -71,6 +71,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
 
   const receive = (channel: string, {id, notifications}: Message, seen: Set<string>): void => {
     if (seen.has(id)) return
+
     seen.add(id)
     const heard = said.get(channel) ?? []
     for (const {phase, service, text} of notifications) {
@@ -78,11 +79,13 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
       const last = heard.findLast(({name}) => name === service)
       const isSame = phase === 'begins' && last?.phase !== 'ends' && last?.since === since && since !== undefined
       if (isSame && !doubts.has(`${channel} ${service}`)) wrongs.push(`${channel} hears twice that ${service} is down`)
+
       heard.push({name: service, phase, since, at: clock.now()})
     }
 
     said.set(channel, heard)
   }
+
   const channels = CHANNELS.map((name): Channel => {
     const seen = new Set<string>()
     return {
@@ -99,6 +102,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
             doubts[mood === 'works' ? 'delete' : 'add'](`${name} ${service}`)
           }
         }
+
         return mood === 'works' ? ok(undefined) : err(failure(mood === 'off' ? 'unreachable' : 'outcome-unknown', 'no'))
       },
     }
@@ -106,6 +110,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
 
   const facts = (): Result<ClusterFacts, Failure> => {
     if (broken.has('api')) return err(failure('unreachable', 'Cannot list the nodes: no answer'))
+
     const status = broken.has('node pve1') ? 'offline' : 'online'
     const running = status === 'offline' ? 'unknown' : broken.has('guest') ? 'stopped' : 'running'
     const guest = {vmid: 100, name: 'guest', node: 'pve1', type: 'qemu', template: false, tags: []} as const
@@ -117,6 +122,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
       guests: [{...guest, status: running}],
     })
   }
+
   const monitoring = {...DEFAULTS.monitoring, cluster: true, services: SERVICES, uplink: []}
   const settings = {
     ...DEFAULTS,
@@ -149,6 +155,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
   const change = (): void => {
     const thing = die.pick(THINGS)
     if (!broken.delete(thing)) broken.add(thing)
+
     for (const subject of THINGS) {
       const from = since.get(subject)
       const isBroken = broken.has(subject) && !isBlamed(subject)
@@ -158,17 +165,21 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
       if (from !== undefined && clock.now() - from > (threshold + 1) * INTERVAL_MS) outages.push({thing: subject, from})
     }
   }
+
   const check = async (): Promise<void> => {
     const other = start(async () => {})
     await other.part(Monitor).check(SERVICES, signal)
     await other.part(Outbox).deliver()
   }
+
   const meanwhile = async (): Promise<void> => {
     if (!isRandom || !die.chance(0.05)) return
+
     clock.advance(die.between(1, 5000))
     change()
     await check()
   }
+
   let isRandom = true
   let daemon = start(meanwhile)
   const step = async (at: number): Promise<void> => {
@@ -183,30 +194,38 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
     if (die.chance(0.2)) change()
     if (die.chance(0.1)) daemon = start(meanwhile)
     if (die.chance(0.1)) await check()
+
     for (const name of CHANNELS) {
       if (die.chance(0.15)) moods.set(name, die.pick(['late', 'lost', 'off', 'works', 'works']))
     }
+
     await step(at)
   }
 
   isRandom = false
   for (const name of CHANNELS) moods.set(name, 'works')
+
   const judge = (isStable: boolean): void => {
     for (const channel of CHANNELS) {
       for (const thing of THINGS) {
         const last = said.get(channel)?.findLast(({name}) => name === nameOf(thing))?.phase ?? 'ends'
         if (last === 'unstable' && !isStable) continue
+
         const isDown = last !== 'ends'
         // The state of what depends on something broken cannot be known, and is not reported.
         if (isBlamed(thing) || isDown === broken.has(thing)) continue
+
         wrongs.push(`the last message of ${channel} about ${thing} is ${last}${isStable ? ' in the end' : ''}`)
       }
     }
   }
+
   const stepsOf = (intervals: number): number => (intervals * INTERVAL_MS) / STEP_MS
   for (let at = 0; at < stepsOf(threshold + 1); at++) await step(STEPS + at)
+
   judge(false)
   for (let at = 0; at < stepsOf(COOLDOWN_MS / INTERVAL_MS / 4); at++) await step(at)
+
   judge(true)
   for (const channel of CHANNELS) {
     for (const {from, thing} of outages) {

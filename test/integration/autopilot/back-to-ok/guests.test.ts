@@ -100,8 +100,10 @@ describe('the way back to ok: Proxmox guests', () => {
     async homelab(...argv) {
       const outcome = await site.homelab(...argv)
       if (argv[1] !== 'status') return outcome
+
       const nextSteps = (await site.run('autopilot status')).stderr.match(/cannot export the cluster.*/g)
       if (nextSteps === null) return outcome
+
       const findings = [{kind: 'export-failed', severity: 'warning', nextSteps}]
       return {...outcome, json: () => ({...outcome.json(), findings})}
     },

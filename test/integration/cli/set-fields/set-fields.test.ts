@@ -65,6 +65,7 @@ function rowsOf({command, rows}: Subject, fields: readonly string[]): Subject['r
 function textOf(value: unknown): string {
   if (Array.isArray(value)) return value.map(textOf).join(' ')
   if (typeof value !== 'object' || value === null) return String(value ?? '').trim()
+
   const parts = Object.entries(value).map(([key, part]) => `${key}=${textOf(part)}`)
   return parts.sort().join(',')
 }

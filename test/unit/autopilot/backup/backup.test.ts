@@ -42,6 +42,7 @@ describe('the backup job', () => {
     for (let read = 1; read <= 30; read++) {
       catalog.observe(lab.target(), id, {kind: 'read', at: at + read, sizeBytes, ...defined({checksum})})
     }
+
     expect(assess(replicas()[1]!).condition).to.equal('damaged')
     expect(intactParent(replicas())).to.equal(undefined)
     const {run} = await lab.night()
@@ -67,6 +68,7 @@ describe('the backup job', () => {
     lab.primary.onStore = ({service}) => {
       if (service === 'git') lab.autopilot.state.lock('a restore', 'db')._unsafeUnwrap()
     }
+
     await lab.night()
     expect([lab.primary.of('db').length, lab.primary.of('git').length]).to.deep.equal([3, 2])
   })
@@ -280,6 +282,7 @@ describe('the backup job', () => {
       state.endStep(run, 'db', outcome, {message: `${kind} ${run}`, phase: 'validate'})
       return lab.status().problem
     }
+
     expect(problemAfter('1', 'update', 'failed')).to.equal('update 1')
     expect(problemAfter('2', 'rollback', 'failed')).to.equal('rollback 2')
     expect(problemAfter('3', 'update', 'ok')).to.equal(undefined)

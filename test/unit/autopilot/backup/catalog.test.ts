@@ -78,6 +78,7 @@ describe('the verdict on a replica', () => {
       const failed: Observation = {kind: 'scan-failed', at: NOW, message: 'failed', isOffline}
       return verdict({receipt: RECEIPT, observations: [READ, yesterday, failed]}, NOW, offlineMs).condition
     }
+
     expect(stateAfter(READ, yesterday)).to.equal('unverified')
     expect([after(true, 7 * DAY_MS), after(true, HOUR_MS), after(false, 7 * DAY_MS)]).to.eql([
       'ok',
@@ -92,6 +93,7 @@ describe('the verdict on a replica', () => {
     const property = fc.property(observations, (seen) => {
       catalog.save(target, {receipt: RECEIPT, observations: []})
       for (const next of seen) catalog.observe(target, RECEIPT.id, next)
+
       const [stored] = catalog.replicas(target)
       expect(assess(stored!).condition).to.equal(assess({receipt: RECEIPT, observations: seen}).condition)
     })
@@ -236,6 +238,7 @@ describe('the problem of a backup', () => {
       nextStep: '',
     }
   }
+
   const components = [{name: '/a'}, {name: 'db', problem: 'the dump failed'}]
 
   it('a notice is not a problem of the backup', () => {
@@ -253,6 +256,7 @@ describe('choosing a backup', () => {
   const backup = (id: string, daysAgo: number, more: Partial<Backup> = {}): Backup => {
     return {id, run: id, time: NOW - daysAgo * DAY_MS, sizeBytes: 1, service: 'photos', state: 'ok', ...more}
   }
+
   const chosen = (...backups: readonly Backup[]) => selectBackup(backups, {}, NOW)?.id
 
   it("a service's own backup is preferred to newer foreign, unsigned and future ones", () => {

@@ -19,8 +19,10 @@ describe('random nights and acknowledgements', () => {
       for (let night = 1; night <= 25; night++) {
         if (fault === 'none') disk = [...service.files.values()]
         if (random() < 0.3) fault = ['none', 'unmounted', 'defaults', 'damaged', 'missing'][Math.floor(random() * 5)]!
+
         service.files.clear()
         for (const file of disk) service.files.set(file.path, file)
+
         service.components = [
           {name: '/photos', identity: fault === 'unmounted' || fault === 'defaults' ? 'mount point' : 'first disk'},
           {name: '/db', identity: 'first disk', ...(fault === 'damaged' && {problem: 'the database is damaged'})},
@@ -31,7 +33,9 @@ describe('random nights and acknowledgements', () => {
           service.components.pop()
           service.remove(service.below('/db'))
         }
+
         if (fault === 'none') service.write(`/photos/new${night}.jpg`)
+
         service.backUp()
         service.acknowledge(() => random() < 0.7)
 
@@ -43,6 +47,7 @@ describe('random nights and acknowledgements', () => {
         ).to.equal(fault !== 'none')
         expect(problemOf(receipt) !== undefined, where).to.equal(fault !== 'none')
         if (fault === 'none') lastGood = receipt.run
+
         expect(
           service.backups.map((backup) => backup.receipt.run),
           where,
@@ -60,6 +65,7 @@ describe('random nights and acknowledgements', () => {
         const service = new InspectedService({hasChecksums: seed % 2 === 0, retention: {last: 40}})
         const albums = [1, 2, 3, 4].map((album) => `/srv/album${album}`)
         for (const album of albums) service.fill(album, 24)
+
         service.backUp()
         for (let night = 1; night <= 25; night++) {
           const album = albums[Math.floor(random() * albums.length)]!
@@ -69,19 +75,23 @@ describe('random nights and acknowledgements', () => {
           if (action === 1) service.remove(paths.slice(0, 5))
           if (action === 2) service.remove(paths)
           if (action > 2) service.fill(album, 12, night * 100)
+
           const before = service.opened.length
           service.backUp()
           if (action === 2 && paths.length >= 10) {
             expect(service.opened.length, `seed ${seed}, night ${night}`).to.equal(before + 1)
           }
+
           service.acknowledge(() => mood() < share)
         }
+
         return service.opened.map(({message, openedAt}) => `${openedAt} ${message}`)
       })
       expect(tidy, `seed ${seed}`).to.deep.equal(away)
       expect(moody, `seed ${seed}`).to.deep.equal(away)
       announced += away!.length
     }
+
     expect(announced).to.be.greaterThan(SEEDS.length * 3)
   })
 })

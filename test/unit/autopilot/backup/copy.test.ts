@@ -142,6 +142,7 @@ describe('the copy job', () => {
       lab.clock.advance(minutes * MINUTE_MS)
       return due(15 * MINUTE_MS).length
     }
+
     expect(await dueAfter('unreachable', 14)).to.equal(0)
     expect(await dueAfter('unreachable', 15)).to.equal(1)
     expect(await dueAfter('check-failed', 23 * 60)).to.equal(0)
@@ -164,6 +165,7 @@ describe('the copy job', () => {
   it('all changed copies are read, but no large ones while a user waits', async () => {
     await lab.nights(2)
     for (const copy of lab.usb.replicas) copy.fingerprint = 'touched'
+
     lab.usb.replicas[0]!.isCorrupt = true
     expect(await copyState(10 * MIB)).to.equal('unverified')
     expect(lab.states('db@usb')).to.deep.equal(['unverified', 'unverified'])

@@ -86,6 +86,7 @@ describe('findings and alerts', () => {
         await refreshTargets(lab.autopilot, [lab.target('db@usb')])
         return lab.findingKinds()
       }
+
       expect(await kindsAfter(() => (lab.primary.device = -2))).to.deep.equal([])
       expect(await kindsAfter(() => {})).to.deep.equal(['shared-disk'])
     })
@@ -128,6 +129,7 @@ describe('findings and alerts', () => {
         await lab.night()
         return (await lab.messages()).filter(({problem}) => problem)
       }
+
       await store('abcdef')
       const [alert, ...others] = await store('cdef')
       expect([lab.findings().length, others, alert?.severity]).to.deep.equal([2, [], 'warning'])
@@ -201,9 +203,11 @@ describe('findings and alerts', () => {
         lab.source().contents = {sizeBytes: Math.ceil(random() * 100) * MIB}
         const {run} = await lab.night()
         if (!isBroken) lastGood = run
+
         for (const {id, severity} of lab.findings().filter(() => random() < 0.7)) {
           expect(lab.acknowledge(id).isOk()).to.equal(severity === 'notice')
         }
+
         expect(lab.status().state).to.equal(isBroken ? 'problem' : 'ok')
         expect(lab.primary.runs('db')).to.include(lastGood)
       }
@@ -513,6 +517,7 @@ describe('findings and alerts', () => {
         await lab.scan()
         return lab.findings().map(({service}) => service)
       }
+
       expect([await staleAfter(5), await staleAfter(9), await staleAfter(1)]).to.deep.equal([
         [],
         ['db'],
@@ -534,6 +539,7 @@ describe('findings and alerts', () => {
       lab.primary.isOffline = true
       const {run} = await lab.night()
       for (let retry = 0; retry < 3; retry++) await lab.backups.resume(run, RUN_OPTIONS)
+
       expect(runHistory(lab.state, 1)[0]).to.include({run, outcome: 'open', open: 1})
       lab.primary.isOffline = false
       await lab.backups.resume(run, RUN_OPTIONS)

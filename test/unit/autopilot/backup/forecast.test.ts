@@ -49,6 +49,7 @@ describe('the forecast for destinations', () => {
       await lab.copies.start([lab.target('photos@usb')], RUN_OPTIONS)
       return findings().some(({destination}) => destination === 'usb')
     }
+
     expect(await isReportedAfterCopy()).to.equal(true)
     freeBytes = 5000 * MIB
     expect(await isReportedAfterCopy()).to.equal(false)
@@ -74,6 +75,7 @@ describe('the forecast for destinations', () => {
       const estimate = await new StorageEstimates(lab.autopilot).all([], {isQuick, signal: lab.autopilot.signal})
       return estimate.deduplication?.map(({ratio}) => ratio)
     }
+
     lab.configureBackup({backend: 'restic'})
     expect(await ratios(), 'no backups').to.equal(undefined)
     await lab.night()

@@ -29,6 +29,7 @@ describe('restore runs', () => {
     seen = progress
     return okAsync({summary: `restored ${backup.id}`})
   }
+
   const failHalfway: Restorer['restore'] = (_request, {onProgress}) => {
     onProgress({staged: 'local:backup/x'})
     onProgress({before: BEFORE})
@@ -87,6 +88,7 @@ describe('restore runs', () => {
       context.onProgress({before: BEFORE})
       return succeed(request, context)
     }
+
     problems = ['still starting']
     expect((await runs.restore(DB, {inPlace: true, from: BACKUP})).isOk()).to.equal(true)
     problems = Array.from({length: 100}, () => 'HTTP 502')

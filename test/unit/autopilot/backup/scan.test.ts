@@ -54,6 +54,7 @@ describe('scanning a destination', () => {
     it('damage in a listing is one finding, which a repair resolves', async () => {
       await lab.nights(2)
       for (const replica of lab.primary.replicas) replica.damage = {message: 'a pack is missing'}
+
       await lab.scan()
       expect(await lab.scan()).to.include({state: 'problem', backup: 'damaged'})
       expect(lab.states()).to.deep.equal(['damaged', 'damaged'])
@@ -62,6 +63,7 @@ describe('scanning a destination', () => {
       expect(alerts[0]).to.match(/^backup_failed db: 2 damaged backups: a pack is missing/)
 
       for (const replica of lab.primary.replicas) delete replica.damage
+
       expect(await lab.scan()).to.include({state: 'ok'})
       expect(lab.states()).to.deep.equal(['ok', 'ok'])
     })
@@ -106,6 +108,7 @@ describe('scanning a destination', () => {
     it('scans reread every backup within four weeks, but only a few of them a day', async () => {
       lab.configureBackup({maxAgeMs: 60 * DAY_MS})
       for (let age = 0; age < 30; age++) lab.primary.plant('db', {time: lab.clock.now() - age * DAY_MS})
+
       const {reads} = lab.primary
       for (let day = 1; day <= 28; day++) {
         lab.clock.advance(DAY_MS)
@@ -128,6 +131,7 @@ describe('scanning a destination', () => {
         for (let age = 0; age < 3; age++) {
           lab.primary.plant('db', {time: lab.clock.now() - age * DAY_MS, sizeBytes: MIB})
         }
+
         await verify(true)
         const before = lab.primary.reads.length
         for (let day = 1; day <= 60; day++) {

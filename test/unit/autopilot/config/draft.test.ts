@@ -39,6 +39,7 @@ describe('the config file that init drafts', () => {
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests, storages} as never))
     return (await new AutopilotInventory(pve).draft())._unsafeUnwrap()
   }
+
   const local = (node: string) => storage('local', node, {shared: false, totalBytes: 99})
 
   it('the draft prefers a backup server, then shared storage, then the most free space', async () => {

@@ -24,8 +24,10 @@ describe('the autopilot config file', () => {
     for (const [name, content] of Object.entries(services)) {
       fs.writeFileSync(path.join(folder, 'services.d', name), content)
     }
+
     return loadAutopilot(environment(), {file, ...OPTIONS})
   }
+
   const OPTIONS = {timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}}
   const environment = (cwd = folder): AppEnvironment => ({
     env: {PASSWORD: 'from env'},

@@ -59,6 +59,7 @@ describe('refreshing a config file', () => {
     pve.stub(GuestRepository).config.callsFake(() => okAsync({rootfs: 'nas:1', scsi0: 'nas:1'} as never))
     return new AutopilotInventory(pve)
   }
+
   const load = (text: string) => {
     const file = path.join(folder, 'homelab-autopilot.yaml')
     fs.writeFileSync(file, text, {mode: 0o600})
@@ -71,6 +72,7 @@ describe('refreshing a config file', () => {
       onUnapproved: () => {},
     })
   }
+
   const refresh = async (text: string, guests: readonly Guest[]) => {
     const settings = (await load(text))._unsafeUnwrap()
     const changes = (await inventory(guests).changes(settings))._unsafeUnwrap()
@@ -94,6 +96,7 @@ describe('refreshing a config file', () => {
         const listed = lines.flatMap((line, at) => (/^\s*- \{name: guest/.test(line) ? [at] : []))
         const at = listed[dice % listed.length]
         if (at === undefined) return text
+
         const [, indent = '', value = '', rest = ''] = /^(\s*)- (\{.*?\})(?=\s*(?:#.*)?$)(.*)$/.exec(lines[at]!) ?? []
         const service = {...(parse(value) as object), exclude: undefined, external_url: `https://one.lan/${++count}`}
         const block = `${stringify([service]).trimEnd()} # remark ${++count}.`.split('\n')
@@ -122,6 +125,7 @@ describe('refreshing a config file', () => {
         let guests: readonly Guest[] = [guest(100), guest(101), guest(102), guest(103)]
         let text = draftText((await inventory(guests).draft())._unsafeUnwrap(), {context: 'lab'})
         if (!areAll) text = (await refresh(edits['all']!(text, 0), guests)).text
+
         for (const {dice, what} of steps) {
           const chosen = guests[dice % Math.max(1, guests.length)]
           if (what === 'create') {
@@ -145,10 +149,13 @@ describe('refreshing a config file', () => {
           for (const service of old.services ?? []) {
             if (guests.some(({vmid}) => vmid === service.vmid)) expect(now.services).to.deep.include(service)
           }
+
           for (const [remark] of before.matchAll(/# remark \d+\./g)) expect(after).to.contain(remark)
+
           expect((await load(after)).isOk(), after).to.equal(true)
           const listed = new Set(now.services?.map(({vmid}) => vmid))
           if (now['guests'] !== 'all') for (const {vmid} of guests) expect(listed.has(vmid), after).to.equal(true)
+
           expect((await refresh(after, guests)).text).to.equal(after)
           text = after
         }

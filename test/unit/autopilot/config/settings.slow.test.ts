@@ -54,6 +54,7 @@ function valuesOf(schema: Schema): unknown[] {
   if (choices !== undefined) return choices.flatMap((choice) => valuesOf(choice))
   if (schema.const !== undefined) return [schema.const]
   if (schema.enum !== undefined) return [...schema.enum]
+
   switch (schema.type) {
     case 'boolean': {
       return [true, false]
@@ -85,6 +86,7 @@ function valuesOf(schema: Schema): unknown[] {
 function effectOf(file: unknown): string | undefined {
   const raw = autopilotSchema.safeParse(file)
   if (!raw.success) return undefined
+
   const reading = {file: 'a.yaml', timeZone: 'UTC', home: '/root', env: {}, uid: 0} as unknown as ConfigContext
   const settings = autopilotSettings(raw.data as RawAutopilot, [], reading)
   return JSON.stringify([settings, checkFile(file)], (_key, value: unknown) =>
@@ -98,9 +100,11 @@ type Place = (value: object) => unknown
 function inert(schema: Schema, path: string, place: Place): string[] {
   const choices = schema.anyOf ?? schema.oneOf
   if (choices !== undefined) return choices.flatMap((choice) => inert(choice, path, place))
+
   // The order of nodes matters only if there are several.
   const others = path === '.hypervisor.cluster.nodes' ? [{host: 'pve2', priority: 3}] : []
   if (schema.type === 'array') return inert(schema.items ?? {}, path, (value) => place([value, ...others]))
+
   const {properties = {}} = schema
   const type = properties['type']?.const
   const at = typeof type === 'string' && path !== '.hypervisor' ? `${path}(${type})` : path
@@ -111,6 +115,7 @@ function inert(schema: Schema, path: string, place: Place): string[] {
     if (JSON.stringify(inner).includes('"properties"')) {
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
     }
+
     return (CONTEXTS[at] ?? [{}]).flatMap((context) => {
       const siblings = Object.fromEntries(
         Object.entries({...base, ...context}).filter(([otherKey]) => otherKey !== key),

@@ -44,6 +44,7 @@ describe('mistakes in the autopilot configuration', () => {
     const options = {file: folder.file, text, timeZone: 'UTC', signal: new AbortController().signal, onUnapproved() {}}
     const loaded = await loadAutopilot(folder.environment(), options)
     if (loaded.isOk()) return []
+
     expect(loaded.error.kind).to.equal('config-invalid')
     return loaded.error.details!['problems'] as ConfigProblem[]
   }

@@ -24,6 +24,7 @@ describe('free space in a backup folder', () => {
     })) {
       folder.write(name, 'x'.repeat(size))
     }
+
     const newest = [`${folder.path}/a/1`, `${folder.path}/b/2`, `${folder.path}/gone/3`]
     withFree(2200)
     expect(lowSpaceProblem(folder.path, newest)).to.equal(undefined)

@@ -13,6 +13,7 @@ function blockUntilExists(file: string): void {
   for (let polls = 0; !fs.existsSync(file); polls++) {
     // Mocha's timeout cannot fire either.
     if (polls === 10_000) throw new Error(`${file} was not created`)
+
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
   }
 }
@@ -65,6 +66,7 @@ describe('programs', () => {
     ]) {
       expect((await run(line)).isErr(), line).to.equal(true)
     }
+
     for (const line of [
       ...[
         'for old in $(ls /nowhere/* 2>/dev/null); do rm $old; done',
@@ -142,6 +144,7 @@ describe('programs', () => {
       })
       return programs.run({command: 'echo', args: ['done'], host: {destination: 'nas'}})
     }
+
     expect((await run('yes hello | head -c 1000000'))._unsafeUnwrap()).to.equal('done\n')
     expect((await run('exec yes hello'))._unsafeUnwrapErr().message).to.contain('printed more than 1 MiB before echo')
   })
@@ -158,6 +161,7 @@ describe('the file list of an archive', () => {
       const listing = new TarListing(() => {})
       const pieces = listing.through(Readable.from([piece, piece]))
       for (let count = 0; count < read; count++) await pieces.next()
+
       await pieces.return(undefined)
       const problem = await listing.end().then(
         () => 'none',

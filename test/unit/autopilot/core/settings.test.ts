@@ -33,6 +33,7 @@ describe('schedules', () => {
     const seconds = nextScheduled(text, Date.UTC(2026, 0, 31, 12) / 1000, zone)
     return seconds === undefined ? undefined : new Date(seconds * 1000).toISOString().slice(0, 16)
   }
+
   it('a schedule is a cron line or a calendar event', () => {
     expect(next('30 3 * * *')).to.equal('2026-02-01T03:30')
     expect(next('03:30')).to.equal('2026-02-01T03:30')
@@ -42,6 +43,7 @@ describe('schedules', () => {
     for (const text of ['', 'sometimes', '61 3 * * *', '25:00', '* * *', '0 3 30 2 *', '*-02-30']) {
       expect(isSchedule(text), text).to.equal(false)
     }
+
     expect(isSchedule('0 3 29 2 *')).to.equal(true)
   })
 })

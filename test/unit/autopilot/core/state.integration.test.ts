@@ -65,6 +65,7 @@ describe('disk writes of the daemon', () => {
 
   it('writes an hour of checks of 200 services with a full history in one small transaction per minute', async () => {
     for (const name of NAMES) record(result(name, START - MINUTE_MS))
+
     const steps = 'with recursive steps (step) as (select 2 union all select step + 1 from steps where step < ?)'
     database.run(`${steps} insert into results select ? - step * 60000, id, 3 from steps, health`, 2880, START)
     const hour = START - 30 * MINUTE_MS
@@ -74,6 +75,7 @@ describe('disk writes of the daemon', () => {
       for (let check = 0; check < 60 * NAMES.length; check++) {
         record(result(NAMES[check % NAMES.length]!, START + check * 300))
       }
+
       health.flush()
     })
     expect(transactions).to.be.at.most(61)
@@ -89,6 +91,7 @@ describe('disk writes of the daemon', () => {
 
   it('writes each step of an outage at once, together with the results that were waiting', () => {
     for (const name of ['db', 'web']) record(result(name, START))
+
     record(result('web', START + 1))
     expect([health.last().get('web')?.checkedAt, seenByOthers('web')?.checkedAt]).to.deep.equal([START + 1, START])
     const outage: Partial<Health>[] = [
@@ -129,6 +132,7 @@ describe('disk writes of the daemon', () => {
 
   it('counts new results in the uptime although the sums of earlier hours are cached', () => {
     for (const hours of [3, 2, 0]) record(result('db', START - hours * HOUR_MS))
+
     expect(health.uptime(0, START).get('db')).to.equal(1)
     record(result('db', START + 1, {state: 'down'}))
     expect(health.uptime(0, START + 1).get('db')).to.equal(0.75)
@@ -141,6 +145,7 @@ describe('disk writes of the daemon', () => {
       reads++
       return row['found']
     }
+
     const read = () => database.cached(['updates'], parse, 'select found from updates')
     database.put('updates', {service: 'db', found: 'first'})
     read()
@@ -152,6 +157,7 @@ describe('disk writes of the daemon', () => {
       database.put('updates', {service: 'db', found: 'third'})
       throw new Error(`undo ${read().join()}`)
     }
+
     expect(() => database.transaction(undone)).to.throw('undo third')
     expect(read()).to.deep.equal(['second'])
   })
@@ -164,6 +170,7 @@ describe('disk writes of the daemon', () => {
       lab = new JobLab(database)
       lab.configure({services: NAMES.map((name) => serviceNamed(name))})
       for (const name of NAMES) lab.primary.plant(name, {time: lab.clock.now()})
+
       await lab.scan()
       lab.clock.advance(MINUTE_MS)
     })

@@ -85,6 +85,7 @@ describe('archive folders', () => {
       starts.push(start)
       return source.read(start, sink)
     }
+
     return {archive: {...source, read}, starts}
   }
 
@@ -155,6 +156,7 @@ describe('archive folders', () => {
       const names = Array.from({length: 4000}, (_, index) => `${'ü'.repeat(100)}${index}`)
       fs.mkdirSync(lab.at('many'))
       for (const name of names) fs.writeFileSync(lab.at('many', name), '')
+
       const tar = execFileSync('tar', ['-cf-', '-C', lab.home, './many'], {maxBuffer: Infinity})
       const {receipt} = await succeeded(store(await lab.open(), labelOf(1), {stream: streamOf(tar)}))
       expect((await pathsIn(receipt)).sort()).to.deep.equal(['/many', ...names.map((name) => `/many/${name}`)].sort())
@@ -193,8 +195,10 @@ describe('archive folders', () => {
     it("a backup removes abandoned files, but not another machine's recent ones", async () => {
       fs.mkdirSync(lab.at('backup/photos'), {recursive: true})
       for (const run of ['ours', 'stale', 'theirs']) fs.writeFileSync(lab.at('backup/photos', `Z-${run}.tar.part`), '')
+
       const now = lab.clock.now() / 1000
       for (const run of ['ours', 'theirs']) fs.utimesSync(lab.at('backup/photos', `Z-${run}.tar.part`), now, now)
+
       fs.utimesSync(lab.at('backup/photos/Z-stale.tar.part'), 0, 0)
       lab.ownRuns.add('ours')
       await backUp()
@@ -296,6 +300,7 @@ describe('archive folders', () => {
         for (const suffix of ['x.part', 'tar.gz.part', 'files.gz.part', 'json.part', 'json']) {
           link(lab.at('victim'), file(suffix, 'usb'))
         }
+
         await succeeded(copy(original))
         expect(fs.readFileSync(lab.at('victim'))).to.deep.equal(victim)
         expect(lab.names('usb')).to.deep.equal(COMPLETE)

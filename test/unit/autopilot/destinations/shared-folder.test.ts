@@ -16,6 +16,7 @@ describe('a shared folder', () => {
   beforeEach(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-shared-'))
     for (const name of ['root', 'outside']) fs.mkdirSync(at(name))
+
     fs.writeFileSync(at('outside/secret'), 'secret', {mode: 0o600})
     folder = SharedFolder.create(at('root'), 'photos')
   })
@@ -66,6 +67,7 @@ describe('a shared folder', () => {
   it('writing never changes the target of a symbolic or hard link', async () => {
     for (const link of [fs.symlinkSync, fs.linkSync]) {
       for (const name of ['a', 'b', 'b.part']) link(at('outside/secret'), at(`root/photos/${name}`))
+
       expect(await folder.reopenFile('a')).to.equal(undefined)
       expect(() => folder.createText('a', 'evil')).to.throw(/EEXIST/)
       const file = await folder.createFile('a')

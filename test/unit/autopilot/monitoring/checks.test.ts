@@ -17,6 +17,7 @@ describe('restore tests', () => {
       fc.property(guests, ({saved, type}) => {
         const {config, starts} = isolationTrial(type, saved, true)
         if (!starts) return
+
         started++
         expect(dangers(config)).to.deep.equal([])
       }),

@@ -84,6 +84,7 @@ export function isolationTrial(type: GuestType, saved: Options, isObedient: bool
   })
   // Refused before anything is restored.
   if (plan.isErr()) return {starts: false, config: {}}
+
   const restored = restore(type, saved, isObedient ? plan.value.parameters : {})
   const config = isObedient
     ? Object.fromEntries(Object.entries(restored).filter(([key]) => !isPassthrough(type, key)))

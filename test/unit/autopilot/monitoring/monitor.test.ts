@@ -101,10 +101,12 @@ class Lab {
       const host = check.type === 'ping' ? String(check['host']) : ''
       return this.broken.has(host) ? `${host} does not answer` : undefined
     }
+
     const read = async (): Promise<Result<ClusterFacts, Failure>> => {
       this.asked++
       return this.cluster
     }
+
     return new Monitor(
       new StubAutopilot({
         health,
@@ -219,6 +221,7 @@ describe('monitoring', () => {
     pve2('offline')
     lab.set(() => ({unavailable: [nas]}))
     for (let minute = 0; minute < 10; minute++) await lab.check(db)
+
     expect(lab.reported.splice(0)).to.deep.equal(['node pve2 node_down: pve2 is offline\nAffected: storage nas'])
     lab.set(() => ({unavailable: [nas, {...nas, storage: 'later'}]}))
     await lab.check(db)
@@ -373,6 +376,7 @@ describe('monitoring', () => {
     lab.backedUp = ['web', 'db'].map((name) => fileService([], {name, container: name}))
     lab.state.addRun('a', 'backup', ['web', 'db'])
     for (const name of ['web', 'db']) lab.state.startStep('a', name)
+
     lab.state.addPhase('a', 'web', PAUSE_PHASE)
     lab.broken.add('web').add('db')
     expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
@@ -433,6 +437,7 @@ describe('monitoring', () => {
         lab.timing.advance(15_000)
       }
     }
+
     lab.cluster = err(failure('unreachable', 'no answer'))
     await round()
     expect(lab.reported).to.deep.equal([])

@@ -42,6 +42,7 @@ class Checks {
     }
     const {changes, health} = evaluateHealth(observed, this.health, rules, this.#now)
     for (const record of health) this.health.set(record.name, record)
+
     this.reported.push(...changes.map(({event, name, text}) => `${name} ${event}: ${text}`))
     return health.map(({cause, state}) => (cause === undefined ? state : `${state} (${cause.name})`)).join(', ')
   }

@@ -73,6 +73,7 @@ class Home {
 
   private read(): Result<ClusterFacts, Failure> {
     if (this.isAway) return err(failure('unreachable', 'Cannot list the cluster resources: pve1 timed out'))
+
     const storage = {node: 'pve1', storage: 'nas', shared: true, available: true, content: []}
     return ok({
       quorate: true,
@@ -245,6 +246,7 @@ describe('messages', () => {
         await home.minutes(1)
       }
     }
+
     await beat(5)
     expect(home.messages.splice(0).map(({text, title}) => `${title}: ${text.split('\n')[0]}`)).to.deep.equal([
       'heartbeat URL: down: the server returned 404',

@@ -20,8 +20,10 @@ function story(events: Readonly<Record<number, [NotificationEvent, string]>>, mi
     const now = minute * MINUTE_MS
     const [event, text = ''] = events[minute] ?? []
     if (event !== undefined) turns.push({at: now, event, text, nextStep: SEE})
+
     const due = dueMessage(turns, told, now, RULES)
     if (due === undefined) continue
+
     told = {at: turns.at(-1)!.at, sentAt: now, phase: due.phase, isCertain: true}
     said.push(`${minute} ${due.phase}: ${due.text.split('\n').join('; ')}`)
   }

@@ -72,9 +72,11 @@ describe('the outbox', () => {
     const mailed: string[] = []
     lab.send = async (channel, {title}) => {
       if (channel !== 'mail') return ok()
+
       mailed.push(title)
       return fail('partial', reason)
     }
+
     lab.outbox.queue(backupFailed('db', 'failed'))
     expect(await lab.outbox.deliver()).to.deep.equal([{channel: 'mail', reason}])
     lab.clock.advance(MINUTE_MS)
@@ -96,12 +98,14 @@ describe('the outbox', () => {
   it('backups that an offline node prevents are named in the alert about that node', async () => {
     const sources = [lab.source('db'), lab.source('git')]
     for (const source of sources) source.failure = failure('node-offline', 'no answer', {details: {node: 'pve2'}})
+
     const {run} = await lab.night()
     const alerts = await lab.messages()
     expect(alerts.map(({title}) => title)).to.deep.equal(['node pve2: down'])
     expect(alerts[0]?.text).to.contain('pve2 is offline\nMissed backups: db, git.')
 
     for (const source of sources) source.failure = undefined
+
     await lab.backups.resume(run, RUN_OPTIONS)
     const later = await lab.messages()
     expect(later.map(({title}) => title)).to.deep.equal(['db: backed up', 'git: backed up', 'node pve2: recovered'])
@@ -121,7 +125,9 @@ describe('the outbox', () => {
       ids.push(id)
       return new Promise<never>(() => {})
     }
+
     for (let count = 0; count < 5; count++) killed.outbox.queue(backupFailed(`db-${count}`, 'failed'))
+
     void killed.outbox.deliver()
     await lab.outbox.deliver()
     expect(ids).to.have.length(2)
@@ -133,6 +139,7 @@ describe('the outbox', () => {
     const ids: string[] = []
     lab.send = async (_channel, {id}) => (ids.push(id) <= 2 ? fail('outcome-unknown', 'no answer') : ok())
     for (let count = 0; count < 5; count++) lab.outbox.queue(backupFailed(`db-${count}`, 'failed'))
+
     await lab.outbox.deliver()
     lab.clock.advance(MINUTE_MS)
     lab.outbox.queue(backupFailed('late', 'failed'))

@@ -42,10 +42,12 @@ describe('connections from a restored guest to the outside', () => {
       expect(container({dev0}), dev0).to.deep.equal([])
       expect(isPassthrough('lxc', 'dev0', dev0), dev0).to.equal(false)
     }
+
     for (const dev0 of ['/dev/net/tun/../../sda', '/dev/net/tun,path=/dev/sda', '/dev/net/tun\n/dev/sda']) {
       expect(container({dev0}), dev0).to.have.length(1)
       expect(isPassthrough('lxc', 'dev0', dev0), dev0).to.equal(true)
     }
+
     expect(container({hookscript: '/dev/net/tun'})).to.have.length(1)
   })
 

@@ -17,6 +17,7 @@ describe('findings about databases', () => {
     service.remove([...service.below('/srv/db'), ...service.below(DUMP)])
     if (rows === undefined) service.fill('/srv/db', 100)
     else service.write(`${DUMP}/dump.sql`, 50 * rows)
+
     const database = {engine: 'postgresql', ...(rows === undefined ? {method: 'files'} : {method: 'dump', rows})}
     service.components = [{name: '/srv'}, {name: 'PostgreSQL in /srv/db', paths: [DUMP, '/srv/db'], database}]
     service.backUp()
@@ -24,11 +25,13 @@ describe('findings about databases', () => {
 
   it('a server that alternates between a dump and its files causes no finding', () => {
     for (const rows of [undefined, 5000, 5100, undefined, 3000]) backUp(rows)
+
     expect(service.opened).to.deep.equal([])
   })
 
   it('a database that loses most of its rows holds the last backup that had them, even if new rows are added', () => {
     for (const rows of [5000, 12, 14, 15]) backUp(rows)
+
     expect(service.opened.map(({message}) => message)).to.deep.equal([
       'PostgreSQL in /srv/db has 12 rows, down from 5000',
     ])
@@ -70,6 +73,7 @@ describe('findings about databases', () => {
       service.write(name, 100 * rows + 2000)
       return {name, mayBeEmpty: true as const, database: {engine: 'sqlite', method: 'copy', rows}}
     }
+
     for (const rows of [300, 0, 300, undefined]) {
       service.remove(['/srv/devices'])
       service.components = [

@@ -63,6 +63,7 @@ describe('plugins', () => {
       const failed = (await run({}, what.startsWith('hangs') ? '1s' : undefined))._unsafeUnwrapErr()
       expect([failed.kind, failed.message]).to.deep.equal(['task-failed', `plugin one: ${message}`])
       if (!fs.existsSync(`${file}.child`)) return
+
       const state = `/proc/${fs.readFileSync(`${file}.child`, 'utf8').trim()}/stat`
       // A killed process may take a moment, and stay as a zombie.
       while (fs.existsSync(state) && !/ [XZ] /.test(fs.readFileSync(state, 'utf8'))) await new Promise(setImmediate)

@@ -21,6 +21,7 @@ describe('a component that cannot be backed up', () => {
     fs.writeFileSync(at(name), `#!/bin/sh\n${script}\n`, {mode: 0o755})
     return at(name)
   }
+
   const service = (more: Partial<ServiceSettings>): ServiceSettings => fileService([], {name: 'app', ...more})
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-left-out-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
@@ -37,6 +38,7 @@ describe('a component that cannot be backed up', () => {
       const machine = service({type: 'libvirt', domain: 'nas'})
       return takeInventory(machine, domainOf(machine, programs))
     }
+
     const file = (name: string): string => `<disk type="file"><source file="${at(name)}"/></disk>`
     const block = '<disk type="block"><source dev="/dev/sdb"/><target dev="vdb"/></disk>'
     fs.writeFileSync(at('a.img'), '')
@@ -51,6 +53,7 @@ describe('a component that cannot be backed up', () => {
 
   it('a volume with data that a Compose project no longer uses is reported as left out', async () => {
     for (const name of ['project', 'old', 'new', 'pruned']) fs.mkdirSync(at(name))
+
     fs.writeFileSync(at('old/table'), 'rows')
     const components = ['project', 'old', 'pruned'].map((name) => ({name: at(name), files: 1, sizeBytes: 4}))
     const paths = [at('project'), at('new')]
@@ -62,6 +65,7 @@ describe('a component that cannot be backed up', () => {
       const captured = await capturer.capture({run: RUN, earlier}, () => okAsync())
       return captured._unsafeUnwrap().components.filter(({leftOut}) => leftOut !== undefined)
     }
+
     const project = service({type: 'docker', compose: at('project')})
     const leftOut = await capture(project, components)
     expect(leftOut.map(({name}) => name)).to.deep.equal([at('old')])

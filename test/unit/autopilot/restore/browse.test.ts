@@ -88,6 +88,7 @@ describe('single files in backups', () => {
 
       return 'complete'
     }
+
     expect(await receive().catch(({message}: Error) => message)).to.contain('tar failed')
     expect(Buffer.concat(received).length % 512).not.to.equal(0)
   })

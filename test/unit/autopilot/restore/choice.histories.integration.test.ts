@@ -90,6 +90,7 @@ class Home extends JobLab {
     expect((await this.backUp()).outcomes).to.eql(['ok'])
     const replica = this.primary.of('app').at(-1)!
     if (event === 'damage') replica.damage = {message: 'it is truncated'}
+
     const {id, time} = replica.receipt
     this.made.push({
       id,
@@ -111,6 +112,7 @@ class Home extends JobLab {
     if (event === 'encrypt') {
       this.#files = before.map((file) => ({...file, modifiedAt: now / 1000, sha256: `${file.path} ${now}`}))
     }
+
     if ((event === 'wipe' || event === 'encrypt') && hasMostFiles) this.#intact ??= before
     if (event === 'repair') this.#files = this.#intact ?? before
     if (event === 'repair' || event === 'ack') this.#intact = undefined
@@ -170,6 +172,7 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
     return {backup: backup.id, isIncomplete}
   } catch (error) {
     if (error instanceof ChoiceNeeded) return {}
+
     throw error
   }
 }
@@ -268,6 +271,7 @@ describe('restores without a choice by the user, after random losses, problems a
         const home = new Home(await memoryDatabase())
         await home.begin()
         for (const next of steps) await home.live(next)
+
         const before = home.made[index % home.made.length]!.time + HOUR_MS
         for (const [name, route] of ROUTES) {
           const {path = '/', run, usesBefore} = route
@@ -277,6 +281,7 @@ describe('restores without a choice by the user, after random losses, problems a
           const succeeds = backup !== undefined && !isIncomplete
           seen.add(`${name}: ${succeeds}`)
           if (!succeeds) continue
+
           expect(backup, `the backup of "${name}"`).to.equal(newest.id)
           expect(doubtAbout(home, newest, route), `"${name}" succeeds despite a doubt`).to.equal(undefined)
         }
@@ -295,6 +300,7 @@ describe('restores without a choice by the user, after random losses, problems a
     const home = new Home(await memoryDatabase())
     await home.begin()
     for (const event of ['break', 'add', 'add', 'encrypt', 'fix'] as const) await home.live([24, event])
+
     expect(await restore(home, {'in-place': true})).to.eql({})
     expect(await recover(home)).to.eql({backup: home.made[5]!.id, isIncomplete: true})
   })
@@ -326,6 +332,7 @@ describe('restores without a choice by the user, after random losses, problems a
     const home = new Home(await memoryDatabase())
     await home.begin()
     for (const event of ['add', 'encrypt', 'add'] as const) await home.live([24, event])
+
     const ids = home.made.map(({id}) => id)
     const dates = ids.map((value) => ({value, text: 'date'}))
     const listed = await datesToOffer(unattended(), home.autopilot, SERVICE, {what: 'to', file: undefined}, dates)

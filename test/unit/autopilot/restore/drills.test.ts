@@ -27,6 +27,7 @@ describe('drills', () => {
       if (name === 'shop') return err(damaged)
       return ok({service: name, run, backup: `${name}-1`, seconds: 50, phases: {restore: 50}, checks: ['systemd']})
     }
+
     const settings = {services: [{name: 'db'}, {name: 'shop'}], restoreTests: {onFailure: true}}
     const state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
     drills = new Drills(

@@ -120,6 +120,7 @@ describe('findings in the dashboard', () => {
       .with(ClusterWatch, {read: () => okAsync({quorate: true, unavailable: [], guests: [], nodes: [], storages: []})})
     sinon.stub(BackupScans.prototype, 'refresh').resolves()
     for (let hoursAgo = 1; hoursAgo <= BACKUPS; hoursAgo++) store(receiptOf(hoursAgo))
+
     app = start()
   })
   afterEach(() => {
@@ -318,6 +319,7 @@ describe('findings in the dashboard', () => {
 
   it('the service page lists each finding once with its next steps, problems first', async () => {
     for (const finding of [NOTICE, PROBLEM]) autopilot.catalog.saveFinding(finding)
+
     const page = await get('/services/db')
     expect(page).to.match(
       /Include the disk.*problem · finding bbb222.*Restore the files.*possible data loss · finding aaa111/s,
@@ -352,6 +354,7 @@ describe('findings in the dashboard', () => {
 
   it('the Acknowledge action closes only the selected finding and releases its hold', async () => {
     for (const finding of [{...PROBLEM, openedAt: NOW - 1}, NOTICE]) autopilot.catalog.saveFinding(finding)
+
     const confirm = await planFor(NOTICE.id)
     expect(openIds()).to.have.length(2)
     expect(await confirm()).to.equal(303)

@@ -146,6 +146,7 @@ describe('dashboard', () => {
       })
     credentials = new MemoryCredentials(TOKEN)
     for (const scope of SCOPES) credentials.scopes.set(`${scope}-token`, scope)
+
     site = {
       start(kind, services) {
         started.push([kind, services])
@@ -317,6 +318,7 @@ describe('dashboard', () => {
       const form = method === 'GET' ? {} : {body: new URLSearchParams({key})}
       return (await ask(`${path}/runs`, headers, {method, ...form})).status
     }
+
     expect(await status({...bearer, Host: 'evil.example:8417'})).to.equal(403)
     expect(await status({...bearer, Host: '192.168.1.5:8417'})).to.equal(403)
     expect(await status({...bearer, Host: 'LOCALHOST:8417'})).to.equal(200)
@@ -363,6 +365,7 @@ describe('dashboard', () => {
       const page = await answer.text()
       expect(page, path).not.to.contain('<img')
       if (path !== '/runs' && path !== `/${name}`) expect(page, path).to.contain('&lt;img')
+
       expect(answer.headers.get('Content-Security-Policy')).to.match(
         /default-src 'none'; script-src 'self'; style-src 'self';/,
       )
@@ -406,8 +409,10 @@ describe('dashboard', () => {
         .to.match(/:\d\dZ"/)
         .and.not.match(/\.\d+Z"|"time":"/)
     }
+
     const {backups, runs} = JSON.parse(await read('/api/v1/services/db'))
     for (const backup of [backups[0], runs[0].result]) expect(backup.createdAt).to.equal('2026-01-02T03:04:05Z')
+
     expect(state.step('dated', 'db')?.result).to.deep.equal(result)
   })
 
@@ -443,6 +448,7 @@ describe('dashboard', () => {
     for (const page of ['/services/db', '/api/v1/services/db']) {
       expect(await (await ask(page, bearerOf('view'))).text()).not.to.contain('/push/')
     }
+
     expect(await read('/services/git')).not.to.contain('/push/')
     const problem = () => own.part(Checker).probe(check)
     expect(await problem()).to.equal(undefined)
@@ -459,6 +465,7 @@ describe('dashboard', () => {
     }
 
     for (const wrong of ['/push/wrong', `${pathname}/start`]) expect((await ask(wrong, {})).status).to.equal(404)
+
     const secretWord = pathname.split('/').at(-1)
     expect((await ask('/api/v1/services', {Authorization: `Bearer ${secretWord}`})).status).to.equal(401)
   })
@@ -508,6 +515,7 @@ describe('dashboard', () => {
     const next = async (end: string) => {
       while (!text.endsWith(end)) text += new TextDecoder().decode((await reader.read()).value)
     }
+
     await next(': \n\n')
     observe(monitored('service', HOSTILE), {state: 'down', problem: HOSTILE})
     await next('}\n\n')
@@ -521,6 +529,7 @@ describe('dashboard', () => {
     observe(monitored('service', 'db'))
     observe(monitored('service', 'git'), {state: 'down', problem: 'git.lan answered 502'})
     for (const service of ['db', 'git', HOSTILE]) store(service, NOW - 3_600_000, GIB)
+
     const rows = JSON.parse(await read('/api/v1/services'))
     expect(rows[0]).to.deep.include({
       name: 'git',
@@ -628,6 +637,7 @@ describe('dashboard', () => {
         health.add([{...subject, ...(result as {state: 'up'}), checkedAt: NOW}], NOW - ago * 60_000),
       )
     }
+
     const page = await read('/services/db')
     expect(page).to.contain('Health checks since 31 Jan 2026, 11:58: 1 failed')
     expect(page).to.contain('11:58: 30 ms').and.contain('11:59: failed').and.contain('12:00: 20 ms')
@@ -657,6 +667,7 @@ describe('dashboard', () => {
       const answer = await ask('/api/v1/runs', bearer, {method: 'POST', body})
       return [answer.status, await answer.text()] as const
     }
+
     expect(await post('{"kind": "backup", "services": ["db"]}')).to.deep.equal([202, '{"run":"20260131-1"}'])
     expect(started).to.deep.equal([['backup', ['db']]])
     expect((await post('{"kind": "backup", "services": ["gone"]}'))[0]).to.equal(404)
@@ -669,6 +680,7 @@ describe('dashboard', () => {
     ]) {
       expect((await post(body))[0], body).to.equal(400)
     }
+
     expect((await post(' '.repeat(65 * 1024)))[0]).to.equal(413)
     expect(started).to.have.length(2)
   })
@@ -718,6 +730,7 @@ describe('dashboard', () => {
     for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired', 'esxi_host: esx1']) {
       expect(page).to.contain(value)
     }
+
     expect(page).not.to.contain('secret-')
   })
 
@@ -744,6 +757,7 @@ describe('dashboard', () => {
     const {settings} = autopilot
     Object.assign(settings, {services: settings.services.map((service) => ({...service, backup: false}))})
     for (const name of ['db', 'git', HOSTILE]) observe(monitored('service', name), {checkedAt: NOW})
+
     expect(await read('/')).to.contain('No problems, but backups are turned off')
     observe(monitored('service', 'db'), {checkedAt: NOW - DAY_MS})
     expect(await read('/')).to.contain('No recent health check for 1 service')

@@ -30,6 +30,7 @@ async function install({kept, polls = ['0'], restart = false, signal, start = ok
   const installer = new ProgramInstaller(
     async (text, args = []) => {
       if (args[0] !== undefined) expect(args[0]).to.equal(FOLDER)
+
       const name = parseScriptHeader(text)?.name
       if (name === 'poll-update-job') {
         const poll = left.length > 1 ? left.shift()! : left[0]!
@@ -39,6 +40,7 @@ async function install({kept, polls = ['0'], restart = false, signal, start = ok
       const isStart = name === 'start-update-job'
       const isRemoval = name === 'remove-update-job'
       if (isStart) expect(args[2]).to.equal('homelab-r1-wiki')
+
       did.push(isStart ? `start ${args[1]!.split('\n')[3]}` : isRemoval ? 'tidy' : 'ask')
       return isStart ? start : isRemoval || restart ? ok('') : err(failure('task-failed', 'no'))
     },
@@ -117,6 +119,7 @@ describe('installing updates', () => {
       const execute = async (script: string) => ok(parseScriptHeader(script)?.name === 'poll-update-job' ? text : '')
       return new ProgramInstaller(execute, apt, 'wiki', new FakeClock(0), undefined).apply('r1', false)
     }
+
     const updates = [{name: 'a', installed: '1', available: '2'}]
     expect((await apply(0))._unsafeUnwrap()).to.deep.equal({
       updates,
@@ -140,6 +143,7 @@ describe('host updates', () => {
     const access = {programs: {run} as unknown as Programs, state: {stepsOf: () => []}, timing: new FakeClock(7)}
     return {ran, updater: hostUpdater({name: 'wiki'}, update, access, undefined)}
   }
+
   const host = {destination: 'root@nas'}
 
   it('host updates run on their host, and only scripts can roll them back', async () => {

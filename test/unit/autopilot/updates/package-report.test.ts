@@ -118,6 +118,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
         ).to.equal(true)
       }
     }
+
     const kept = 'Skipping packages\n a noarch 1 b 1 k\n Problem: x candidate for package a-1\n'
     expect(readPackages('dnf', `== updates\n${kept}${'\n'.repeat(long)}`).isOk()).to.equal(true)
   })
@@ -136,6 +137,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
     ] as const) {
       expect(readPackages(manager, text)._unsafeUnwrapErr().message).to.equal(`cannot check for updates: ${problem}`)
     }
+
     expect(read('dnf', '== updates\nNothing to do.\n== end 0')).to.deep.equal([])
   })
 })

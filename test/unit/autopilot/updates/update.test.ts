@@ -155,6 +155,7 @@ describe('update runs', () => {
     const onPhase = (text: string): void => {
       if (text.includes('install')) isLocked = lab.state.updating().has('db')
     }
+
     const {text, value} = await update({onPhase})
     expect(backupRuns()).to.deep.equal([value?.backupRun])
     expect(plain(text)).to.contain('backed up first')
@@ -263,6 +264,7 @@ describe('update runs', () => {
       await lab.outbox.deliver()
       return lab.received.filter(({channel}) => channel === 'phone').map(({message}) => message.title)
     }
+
     const check = async (): Promise<readonly AvailableUpdate[]> =>
       (await new UpdateRuns(lab.autopilot).check(service))._unsafeUnwrap()
 

@@ -32,6 +32,7 @@ describe('the saved results of backup tests', () => {
   it('shares results by cluster once that is known, whatever the endpoints', () => {
     const byAddress = ['https://192.0.2.1:8006']
     for (const endpoints of [CLUSTER, byAddress]) new TestFiles(environment, endpoints).setCluster('AA')
+
     record()
     expect(results(byAddress)).to.deep.equal(['booted'])
     new TestFiles(environment, CLUSTER).setCluster('BB')
@@ -49,6 +50,7 @@ describe('the saved results of backup tests', () => {
   it('keeps the results of ten backups per guest', () => {
     record({vmid: 101, result: 'failed', testedAt: hoursAgo(99)})
     for (let age = 12; age > 0; age--) record({backup: backup(age), testedAt: hoursAgo(age)})
+
     expect(results()).to.have.length(11).and.to.include('failed')
   })
 

@@ -35,6 +35,7 @@ describe('guest files', () => {
     fs.writeFileSync(path.join(folder, name), text)
     return readGuestSpecs(name, schema, {...processRuntime(), cwd: folder})
   }
+
   const read = (text: string, name?: string) => readAll(text, name).map(({values: [only]}) => only!)
 
   it('a guest file is YAML, with sizes in Proxmox VE units or explicit units', async () => {
@@ -83,6 +84,7 @@ describe('guest files', () => {
       const {several, values} = (await readAll(text))._unsafeUnwrap()
       return {several, names: values.map(({name}) => name)}
     }
+
     expect(await names('---\nname: a\n---\n')).to.deep.equal({several: false, names: ['a']})
     expect(await names('name: a\n---\n# none\n---\nname: b\n')).to.deep.equal({several: true, names: ['a', 'b']})
     expect(await names('[{name: a}, {name: b}]\n---\nname: c')).to.deep.equal({several: true, names: ['a', 'b', 'c']})

@@ -36,6 +36,7 @@ describe('the file of ssh-config --to', () => {
     fs.writeFileSync(inHome('config'), 'Host mine\n')
     fs.symlinkSync(inHome('missing'), inHome('link'))
     for (const name of ['config', '.', 'link']) expect(write(name, 'Host new\n'), name).to.equal('conflict')
+
     expect(read('config')).to.equal('Host mine\n')
   })
 

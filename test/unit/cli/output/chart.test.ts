@@ -106,6 +106,7 @@ describe('charts', () => {
     const file = fileURLToPath(new URL('../../../fixtures/usage.svg', import.meta.url))
     const svg = chartSvg('Usage', things)
     if (process.env['RECORD']) fs.writeFileSync(file, svg)
+
     expect(svg).to.equal(fs.readFileSync(file, 'utf8'))
   })
 })

@@ -20,6 +20,7 @@ describe('fetching text from the web', () => {
     server = await httpsServer(await trusted.issue(['127.0.0.1']), handler)
     return server.url
   }
+
   const fetch = textFetcher()
   const outcome = async (url: string, fetcher = textFetcher({ca: trusted.cert}), signal?: AbortSignal) =>
     (await fetcher(url, signal)).match(

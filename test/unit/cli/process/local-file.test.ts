@@ -29,10 +29,12 @@ describe('local files', () => {
   const read = async (file: string) => {
     const source = await localSource(runtime, file)
     if (source.isErr()) return source.error.kind
+
     let text = ''
     for await (const bytes of source.value.bytes) text += Buffer.from(bytes).toString()
     return [source.value.name, text]
   }
+
   const names = () => fs.readdirSync(folder.path).sort()
 
   it('local files are read by name, and stdin as -', async () => {

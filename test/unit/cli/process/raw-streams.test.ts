@@ -10,6 +10,7 @@ async function withStreams(streams: Partial<Record<Name, object>>, run: () => Pr
   const names = Object.keys(streams) as Name[]
   const own = names.map((name) => Object.getOwnPropertyDescriptor(process, name)!)
   for (const name of names) Object.defineProperty(process, name, {configurable: true, value: streams[name]})
+
   try {
     await run()
   } finally {
@@ -102,6 +103,7 @@ describe('console streams', () => {
         expect(processStreams().size()).to.deep.equal(size)
       })
     }
+
     let changes = 0
     await withStreams({stdout: wide}, () => {
       const unsubscribe = processStreams().onResize(() => changes++)

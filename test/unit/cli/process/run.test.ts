@@ -10,6 +10,7 @@ describe('local programs', () => {
     const ended = await runProcess({...processRuntime(), ...runtime}, {...plan, missing: 'install it', ...more})
     return ended.map(({exitCode, stderr, stdout}) => [exitCode, String(stdout), String(stderr)])
   }
+
   const typed = (...pieces: string[]) => Readable.from(pieces.map((piece) => Buffer.from(piece)))
 
   it('a program returns its exit code and output', async () => {

@@ -89,6 +89,7 @@ describe('SSH keys for a guest', () => {
     for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys']) {
       expect((await keysFromUrl(source, fetcher))._unsafeUnwrap(), source).to.deep.equal([KEY])
     }
+
     expect(requested).to.deep.equal([
       'https://github.com/ann.keys',
       'https://gitlab.com/ann.keys',
@@ -119,6 +120,7 @@ describe('SSH keys for a guest', () => {
       const fetcher = {signal, fetch: (() => Promise.reject(error)) as unknown as typeof globalThis.fetch}
       return (await keysFromUrl('gh:ann', fetcher))._unsafeUnwrapErr().message.replace(/.*: /, '')
     }
+
     expect(await why(Object.assign(new Error('aborted'), {name: 'TimeoutError'}))).to.equal('timed out after 15 s')
     expect(await why(new Error('fetch failed', {cause: new Error('ECONNREFUSED')}))).to.equal('ECONNREFUSED')
     expect(await why(new Error('fetch failed'))).to.equal('fetch failed')

@@ -23,14 +23,17 @@ describe('uploads from stdin', () => {
   afterEach(() => {
     if (before === undefined) delete process.env['TMPDIR']
     else process.env['TMPDIR'] = before
+
     folder.remove()
   })
 
   const pipe = async function* (error?: Error): AsyncGenerator<string> {
     yield 'text'
     if (error !== undefined) throw error
+
     yield ' more'
   }
+
   const open = (stdin: AsyncIterable<string> & Partial<InputStream>, options: Partial<SourceOptions> = {}) =>
     uploadSource({cwd: folder.path, stdin} as unknown as Runtime, '-', {
       signal: new AbortController().signal,
@@ -44,6 +47,7 @@ describe('uploads from stdin', () => {
     for (let time = 0; time < 2; time++) {
       let text = ''
       for await (const piece of source.pieces()) text += Buffer.from(piece).toString()
+
       expect(text).to.equal('text more')
     }
 
@@ -62,6 +66,7 @@ describe('uploads from stdin', () => {
     const large = async function* () {
       yield 'x'.repeat(3 * PIECE_BYTES)
     }
+
     const source = (await open(large()))._unsafeUnwrap()
     const pieces = source.pieces()[Symbol.asyncIterator]()
     await pieces.next()
@@ -108,6 +113,7 @@ describe('uploads from files', () => {
   const textOf = async (source: UploadSource) => {
     const pieces: Uint8Array[] = []
     for await (const piece of source.pieces()) pieces.push(Buffer.from(piece))
+
     await source.close()
     return Buffer.concat(pieces).toString()
   }
@@ -133,6 +139,7 @@ describe('uploads from files', () => {
       const {kind, message} = (await open(file, size))._unsafeUnwrapErr()
       return [kind, message]
     }
+
     expect(await why('disk.iso', 4)).to.deep.equal(['usage', '"disk.iso" has 5 bytes, but --size is 4'])
     expect(await why('.')).to.deep.equal(['usage', '"." is a folder'])
     expect(await why('none')).to.deep.equal(['not-found', 'cannot read "none": ENOENT'])

@@ -15,6 +15,7 @@ describe('the certificate of a backup server', () => {
       const {signal} = new AbortController()
       return backupServerPin('127.0.0.1', server.port, {prompt, signal, show: (line) => void shown.push(line)})
     }
+
     const fingerprint = (await pin(true))._unsafeUnwrap()
     expect(fingerprint).to.equal(certificate.fingerprint)
     expect(shown.join('\n')).to.contain(fingerprint).and.to.contain(`127.0.0.1:${server.port}`)

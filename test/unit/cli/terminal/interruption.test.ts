@@ -13,6 +13,7 @@ describe('an interruption', () => {
     const cause = failure('interrupted', 'sent 2 of 3 parts', {hint: 'Upload it again'})
     expect(interruption.asFailure(cause)).to.deep.equal({...cause, kind: 'terminated'})
     for (const upid of ['UPID:a:', 'UPID:b:', 'UPID:c:']) interruption.started(upid)
+
     interruption.ended('UPID:b:')
     const running = {
       upid: 'UPID:a:',
@@ -38,6 +39,7 @@ describe('an interruption', () => {
       for (const isCritical of [false, true]) {
         const interruption = new Interruption()
         if (isCritical) interruption.enterCritical('')
+
         const first = interruption.orStopped(new Promise((resolve) => setTimeout(resolve, 60_000, 'done')))
         interruption.stop('interrupted')
         expect([interruption.signal.aborted, interruption.requests.aborted]).to.deep.equal([true, !isCritical])

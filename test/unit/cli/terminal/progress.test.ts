@@ -108,6 +108,7 @@ describe('progress of long work without a terminal', () => {
     for (const bytes of [1, 2, 3]) {
       for (const name of ['a', 'b']) progress.update(`upload ${name}`, bytes / 3, `${bytes} B`)
     }
+
     expect(written).to.deep.equal(['upload a\n', 'upload b\n'])
   })
 

@@ -24,6 +24,7 @@ describe('a typed command', () => {
     for (const typed of ['vm create', 'proxmox vm create', 'homelab vm create', 'vm new']) {
       expect(parse(typed), typed).to.deep.equal({command, args: [], words: [], options: []})
     }
+
     expect(parse('top')?.command).to.equal('top')
     expect(parse('vm strat')).to.equal(undefined)
   })

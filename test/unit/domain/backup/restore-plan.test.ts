@@ -131,6 +131,7 @@ describe('the plan of a restore', () => {
       const {memoryBytes, name, storages: on} = plan(type, values, request)._unsafeUnwrap()
       return [name, memoryBytes / 2 ** 20, ...on.map(({bytes = 0, storage}) => `${storage} ${bytes / 2 ** 30}`)]
     }
+
     const disks = {scsi0: 'fast:a,size=1G', scsi1: 'fast:b,size=2G', efidisk0: 'nas:c', unused0: 'old:d'}
     expect(needs('qemu', disks)).to.deep.equal(['VM101', 512, 'nas 0', 'fast 3'])
     expect(needs('qemu', {name: 'web', memory: 'current=2048'})).to.deep.equal(['web', 2048])

@@ -21,6 +21,7 @@ describe('changes of a retention policy', () => {
   it('reads a policy from text, an object or maxfiles', () => {
     const options = [{'prune-backups': 'keep-last=2'}, {'prune-backups': {'keep-last': '2'}}, {maxfiles: 2}]
     for (const option of options) expect(retentionIn(option)?.unwrapOr({})).to.deep.equal({last: 2})
+
     expect(retentionIn({})).to.equal(undefined)
   })
 

@@ -59,6 +59,7 @@ describe('retention', () => {
     for (const rules of ['', 'keep-last=0', 'keep-all=1', 'keep-all=yes,keep-last=0']) {
       expect(marks(week, rules), rules).to.equal('kkkkk')
     }
+
     expect(keepsAll({last: 0})).to.equal(true)
     expect(keepsAll({yearly: 1})).to.equal(false)
   })
@@ -97,6 +98,7 @@ describe('retention', () => {
       fc.property(prunings, ({items, keep, zone}) => {
         const decided = decideRetention(items, keep, zone.name).map(({mark}) => mark)
         for (const mark of decided) seen.add(mark)
+
         expect(decided).to.deep.equal(marksByDefinition(items, keep, zone))
       }),
       {numRuns: 1000, seed: 20_261_121},
@@ -115,6 +117,7 @@ describe('retention', () => {
     for (const text of ['keep-last=-1', 'keep-last=x', 'keep-secondly=3', 'last=3', '3', 'keep-last']) {
       expect(parseRetention(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
     }
+
     expect(parseRetention('keep-all=1,keep-last=3')._unsafeUnwrapErr().hint).to.contain('keep-all')
     expect(parseRetention('keep-all=0,keep-last=3').isOk()).to.equal(true)
   })

@@ -42,13 +42,16 @@ describe('the hardware of a VM', () => {
       const {bus, firmware, nic, tpm} = hardwareDefaults({options: ostype === undefined ? {} : {ostype}})
       return [bus, nic, firmware, tpm]
     }
+
     for (const linux of [undefined, 'l26', 'l24']) {
       expect(osDefaults(linux)).to.deep.equal(['scsi', 'virtio', 'bios', false])
     }
+
     expect(osDefaults('win11')).to.deep.equal(['sata', 'e1000', 'uefi', true])
     for (const other of ['win10', 'solaris', 'other']) {
       expect(osDefaults(other)).to.deep.equal(['sata', 'e1000', 'bios', false])
     }
+
     expect(check({options: {balloon: 512}}, 512 * MIB).isOk()).to.equal(true)
   })
 
@@ -56,6 +59,7 @@ describe('the hardware of a VM', () => {
     for (const machine of ['q35', 'pc-q35-9.0', 'pc-i440fx-8.1+pve0', 'q35,viommu=intel']) {
       expect(machineValue(machine)._unsafeUnwrap()).to.equal(machine)
     }
+
     expect(machineValue('i440fx')._unsafeUnwrap()).to.equal('pc')
     expect(machineValue('q36')._unsafeUnwrapErr().message).to.contain('"q36"')
   })

@@ -19,6 +19,7 @@ describe('doctor: hardware', () => {
 
   it('reports disks that fail', () => {
     for (const health of ['PASSED', 'OK', 'UNKNOWN']) expect(disk({health})).to.deep.equal([])
+
     expect(disk({health: 'FAILED!'})).to.deep.equal([
       ['problem', '/dev/sda on pve1: disk is failing', 'SSD_870, SMART: FAILED!'],
     ])

@@ -13,10 +13,12 @@ describe('doctor: ZFS pools', () => {
       const devices = [{name: 'sda', read: 0, write: 0, checksum: 0, ...counts}]
       return zfsErrorFindings({...TANK, devices, ...pool}, onNode).map(({code, severity}) => `${severity} ${code}`)
     }
+
     expect(codes({})).to.deep.equal([])
     for (const kind of ['read', 'write', 'checksum']) {
       expect(codes({[kind]: 1})).to.deep.equal(['warning pool-device-errors'])
     }
+
     expect(codes({read: 1}, {health: 'DEGRADED'})).to.deep.equal([])
     expect(codes({read: 1}, {health: 'DEGRADED', dataErrors: '6 data errors'})).to.deep.equal([
       'problem pool-data-errors',

@@ -54,6 +54,7 @@ describe('tables that scripts and files rely on', () => {
     ]
     const text = `${lines.join('\n')}\n`
     if (process.env['RECORD']) fs.writeFileSync(FILE, text)
+
     expect(text).to.equal(fs.readFileSync(FILE, 'utf8'))
   })
 })

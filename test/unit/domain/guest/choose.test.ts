@@ -85,6 +85,7 @@ describe('selector', () => {
 
   it('an unknown VM state lists the valid ones', () => {
     for (const status of ['paused', 'prelaunch', 'io-error']) expect(chosen(`status=${status}`)).to.deep.equal([])
+
     for (const text of ['status=runing', 'status!=runing']) {
       const failed = parseSelector([text])._unsafeUnwrapErr()
       expect(failed).to.include({kind: 'usage', message: `selector "${text}": unknown status "runing"`})
@@ -98,6 +99,7 @@ describe('selector', () => {
     for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*']) {
       expect(parseSelector([`name~${bad}`]).isErr(), bad).to.equal(true)
     }
+
     for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', 'b(a+)?']) {
       expect(parseSelector([`name~${good}`]).isOk(), good).to.equal(true)
     }

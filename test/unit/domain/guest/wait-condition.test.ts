@@ -93,6 +93,7 @@ describe('wait conditions', () => {
   it('conditions that need the agent fail without it', () => {
     const state = (text: string) => checkConditionByStatus(condition(text), now({agentEnabled: false}))?.state
     for (const text of ['agent', 'cloud-init', 'ip4', 'ip6']) expect(state(text), text).to.equal('impossible')
+
     // A static address of the configuration may do.
     expect(state('tcp:22')).to.equal(undefined)
   })

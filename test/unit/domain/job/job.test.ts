@@ -84,7 +84,9 @@ describe('backup jobs', () => {
 
   it('generated job IDs are valid for Proxmox VE', () => {
     for (let i = 0; i < 50; i++) expect(isJobId(newJobId(Math.random))).to.equal(true)
+
     for (const id of ['nightly', 'a1', 'A-b_c']) expect(isJobId(id), id).to.equal(true)
+
     for (const id of ['', 'a', '1a', '-a', 'a b', 'a.b', 'ä1', 'a'.repeat(51)]) expect(isJobId(id), id).to.equal(false)
   })
 })

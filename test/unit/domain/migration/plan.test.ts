@@ -132,6 +132,7 @@ describe('drain plans', () => {
       const guest = {...vm(1, 'a', 1, {needs: guestNeeds(type, {parent: 'before', ...config})}), type, status}
       return planMoves(cluster(nodes, [guest]), options({policy, stopped: 'move'})).blocked.map(({reason}) => reason)
     }
+
     const refused = (disk: string, how = 'copied') => `${disk} on local storage ssd cannot be ${how} with snapshots`
     const ssd = {scsi0: 'ssd:vm-1-disk-0,size=1G'}
     const qcow2 = {scsi0: 'ssd:1/vm-1-disk-0.qcow2,size=1G'}
@@ -149,6 +150,7 @@ describe('drain plans', () => {
       const guest = vm(1, 'a', 1, {needs: guestNeeds('qemu', {scsi0: 'ssd:vm-1-disk-0,size=1G', ...config})})
       return planMoves(cluster([node('a', 32), node('b', 32)], [guest]), options()).blocked[0]?.reason
     }
+
     expect(reason({})).to.contain('--with-local-disks')
     expect(reason({parent: 'before'})).to.match(/with snapshots$/)
     expect(reason({ide2: 'ssd:iso/debian.iso,media=cdrom'})).to.equal('ide2 uses a file on local storage ssd')
@@ -254,6 +256,7 @@ describe('drain plans', () => {
         const {back, elsewhere} = haReturns(cluster(nodes, guests('b', failback), rules), 'a')
         return [[...back], [...elsewhere]]
       }
+
       expect(wanted({})).to.deep.equal([[1], []])
       expect(wanted(home([['a', 1]]))).to.deep.equal([[1], []])
       expect(wanted(home([['a', 1]]), false)).to.deep.equal([[], []])
@@ -330,6 +333,7 @@ describe('return plans', () => {
       const reasons = plan.blocked.map(({reason}) => reason)
       if (started instanceof RegExp) expect(reasons.join()).to.match(started)
       else expect(reasons).to.deep.equal([])
+
       expect(plan.home).to.deep.equal(started === false ? [1] : [])
     })
   }

@@ -39,6 +39,7 @@ describe('node requirements of a guest', () => {
       expect(found.pins).to.have.length(pins ?? 0)
       if (typeof disks === 'string') expect(found.disks.map(({kind}) => kind)).to.deep.equal([disks])
       else expect(found.disks).to.deep.equal(disks ?? [])
+
       expect({...found, disks: [], pins: []}).to.deep.equal({...NOTHING, ...others})
     })
   }

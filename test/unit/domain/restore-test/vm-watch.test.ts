@@ -24,6 +24,7 @@ async function watch(behavior: Behavior) {
     readBytes: async () => bytesAt(seconds()),
     async pressPowerButton() {
       if (isLocked) return 'failed' as const
+
       pressedAt = Math.min(pressedAt, seconds())
       const remaining = pressedAt + obeysAfter - seconds()
       clock.advance(Math.min(remaining, 30) * 1000)

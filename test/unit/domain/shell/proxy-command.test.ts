@@ -14,12 +14,14 @@ describe('the ProxyCommand for a jump host', () => {
 
   it('a word that could end its quotes or its line does not fit into a ProxyCommand', () => {
     for (const word of ['a"b', '$(id)', '`id`', 'a\\']) expect(fitsProxyCommand(word, true), word).to.equal(false)
+
     expect(fitsProxyCommand('a\nLocalCommand id', false)).to.equal(false)
     expect(fitsProxyCommand(String.raw`C:\my keys\lab`, true)).to.equal(true)
   })
 
   it('only names and IP addresses are plain hosts', () => {
     for (const host of ['pve-1.lan', '192.0.2.1', '::1']) expect(isPlainHost(host), host).to.equal(true)
+
     for (const host of ['', '-oX', 'a b', "a'", 'a;b', 'a%h', 'a\n']) expect(isPlainHost(host), host).to.equal(false)
   })
 })

@@ -21,6 +21,7 @@ describe('a new storage', () => {
     for (const name of ['a1', 'local-lvm', 'nas.2', 'a_b']) {
       expect(problem('dir', {path: '/srv'}, name), name).to.equal('fine')
     }
+
     for (const name of ['a', '1a', 'a-', 'a b', 'ä1', 'a:b', '']) {
       expect(problem('dir', {path: '/srv'}, name), name).to.contain('invalid storage name')
     }
@@ -60,8 +61,10 @@ describe('a new storage', () => {
     for (const [type, values, option] of wrong) {
       expect(problem(type, values), option).to.match(new RegExp(`^invalid ${option} `))
     }
+
     const addresses = ['nas', 'nas.lan', '192.0.2.20', '2001:db8::20']
     for (const server of addresses) expect(problem('nfs', {server, export: '/x'}), server).to.equal('fine')
+
     expect(problem('dir', {path: '/srv', bwlimit: 'restore=102400,move=0.5'})).to.equal('fine')
   })
 
@@ -96,6 +99,7 @@ describe('a new storage', () => {
         false,
       )
     }
+
     expect(matchesDefinition(definition, {type: 'cifs', values: {}})).to.equal(false)
   })
 
@@ -135,10 +139,13 @@ describe('types of storages', () => {
     it(`${name} has the options that a server takes, fixed and changeable`, () => {
       const type = storageTypeOf(name)!
       for (const option of type.required) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'required'])
+
       for (const option of type.fixed) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'optional'])
+
       for (const option of [...type.changeable, ...type.secret].filter((key) => !type.required.includes(key))) {
         expect(optionKind(name, option), option).to.be.oneOf(['optional', 'fixed'])
       }
+
       expect(type.content).to.include.members([...type.defaultContent])
     })
   }

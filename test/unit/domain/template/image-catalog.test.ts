@@ -33,6 +33,7 @@ describe('the catalog of images', () => {
       expect(OS_TYPES, name).to.include(osType)
       expect(user, name).to.match(/^[a-z]+$/)
       if (checksum.kind !== 'list') throw new Error(`${name} has a checksum that never changes`)
+
       expect(new URL(checksum.url).host, name).to.equal(new URL(url).host)
       expect(checksum.url, name).to.match(/^https:/)
     }

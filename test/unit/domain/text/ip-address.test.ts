@@ -89,6 +89,7 @@ describe('address types', () => {
     for (const nobody of ['0.0.0.0', '::', '224.0.0.1', '255.255.255.255', 'ff02::1']) {
       expect(isUnicast(ip(nobody)), nobody).to.equal(false)
     }
+
     for (const address of ['192.0.2.1', '2001:db8::1', 'fe80::1', '127.0.0.1']) {
       expect(isUnicast(ip(address)), address).to.equal(true)
     }

@@ -40,15 +40,18 @@ describe('redact', () => {
 
   it("hides the content of a file, but not a storage's content types", () => {
     for (const value of ['backup', 'images,rootdir']) expect(isSecretParameter('content', value), value).to.equal(false)
+
     for (const value of ['hunter2', 'backup,hunter2', 'backup\nhunter2']) {
       expect(isSecretParameter('content', value), value).to.equal(true)
     }
+
     expect(isSecretParameter('password', 'backup')).to.equal(true)
   })
 
   it('recognizes a secret inside a URL or a list of options', () => {
     const values = ['http://ann:pw@proxy.lan', 'https://a.lan/x?token=t', 'type=yubico,key=k', 'vers=3,password=p']
     for (const value of values) expect(isSecretParameter('other', value), value).to.equal(true)
+
     expect(isSecretParameter('target-endpoint', 'host=pve9,apitoken=PVEAPIToken=root@pam!move=1234')).to.equal(true)
     expect(isSecretParameter('url', 'https://example.org/debian.iso')).to.equal(false)
   })

@@ -55,6 +55,7 @@ const run = (command: readonly string[]): string => {
   expect(status, stderr).to.equal(0)
   return stdout
 }
+
 const runLines = (lines: readonly string[]): string => run(['/bin/sh', '-c', lines.join('\n')])
 const nulEnded = (all: readonly (readonly string[])[]) =>
   all

@@ -40,6 +40,7 @@ describe('parseCalendarEvent', () => {
 
   it('knows the bounds of each field', () => {
     for (const good of ['0:0:0', '23:59:59', '1970-1-1', '2200-12-31']) expect(parsed(good), good).to.be.an('object')
+
     for (const bad of [
       ...['24:00', '60', '1:60', '1:2:60', '1:2:3:4', '1969-1-1', '2201-1-1'],
       ...['*-0-1', '*-13-1', '*-1-0', '*-1-32', '*-1-1-1'],

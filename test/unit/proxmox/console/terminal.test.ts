@@ -37,6 +37,7 @@ async function serve(certificate: TestCertificate, autoPong: boolean): Promise<S
     },
     close() {
       for (const client of sockets.clients) client.terminate()
+
       web.close()
     },
   }
@@ -99,6 +100,7 @@ describe('terminals', () => {
       // the answer may come in pieces, and with the first of what is shown
       if (text.startsWith('root@pam!t:')) for (const part of ['O', 'Klog', 'in: ']) client.send(Buffer.from(part))
     }
+
     let shown = ''
     const terminal = (await join({onOutput: (bytes) => void (shown += Buffer.from(bytes).toString())}))._unsafeUnwrap()!
     const [request] = server.requests
@@ -131,6 +133,7 @@ describe('terminals', () => {
     server.onMessage = (text, client) => {
       if (text === '0:1:x') client.send('x')
     }
+
     try {
       for (let round = 0; round < 4; round++) {
         clock.tick(50)
@@ -157,6 +160,7 @@ describe('terminals', () => {
       else if (text === '0:1:e') socket.end()
       else if (text === '0:1:r') server.accepted?.resetAndDestroy()
     }
+
     for (const [key, end] of [
       ['e', 'ended'],
       ['r', 'lost'],

@@ -13,8 +13,10 @@ describe('the download of a file from a backup', () => {
     pve.stub(BackupDownloadRepository).download.callsFake((_backup, _path, {onData, signal}) => {
       for (; bytes.sent < 100; bytes.sent += 4) {
         if (signal?.aborted) return errAsync(failure('interrupted', 'interrupted'))
+
         onData(Buffer.alloc(4))
       }
+
       return okAsync()
     })
     const file = {type: 'f', path: '/etc/hosts', sizeBytes: 8} as FoundFile

@@ -53,6 +53,7 @@ async function restore(
     if (what === interruptedAt) interruption.abort()
     return fails[what]
   }
+
   const prepared = {
     backup,
     type,

@@ -49,6 +49,7 @@ describe('pools', () => {
       const plan = (await pve.service(PoolService).planMembers('lab', names, storages, remove))._unsafeUnwrap()
       return (await plan.apply({deadline: 9}))._unsafeUnwrap()
     }
+
     expect(await change(['g100', 'g101'], ['nas', 'usb'], false)).to.deep.equal({
       pool: 'lab',
       vmids: [101],

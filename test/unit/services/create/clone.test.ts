@@ -39,6 +39,7 @@ function setUp(...replies: ResultAsync<string, Failure>[]) {
   pve.stub(NodeStorageRepository).list.callsFake(() => okAsync([]))
   guests.status.callsFake(() => okAsync('stopped'))
   for (const [call, reply] of replies.entries()) guests.clone.onCall(call).returns(reply)
+
   const clone = (target: string) =>
     planClone(pve, {type: 'qemu', source: 'web', name: 'copy', linked: false, target}).andThen((plan) =>
       plan.apply({deadline: 1_000_000}),

@@ -32,9 +32,11 @@ async function finish({config, fails = {}, finish: more = ALL, status = 'running
   const sent: string[] = []
   const send = (what: keyof typeof fails) => () => {
     if (what !== 'config') sent.push(what)
+
     const failed = fails[what]
     return failed === undefined ? okAsync(undefined as never) : errAsync(failed)
   }
+
   guests.config.callsFake(() =>
     send('config')().map(() => config ?? {boot: 'order=scsi0', scsi0: 'x:1,size=10G', rootfs: 'x:1,size=10G'}),
   )

@@ -155,6 +155,7 @@ describe('creating guests without a source', () => {
     const {answers, create, tasks} = setUp()
     answers(errAsync(lost), errAsync(taken))
     for (const call of [0, 1, 2]) tasks.list.onCall(call).returns(okAsync([]))
+
     tasks.list.onCall(3).returns(
       okAsync([
         {

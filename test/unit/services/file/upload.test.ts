@@ -88,6 +88,7 @@ async function upload(course: Course): Promise<string> {
   const stream = async function* () {
     yield BYTES
   }
+
   const planned = await pve.service(FileUploadService).plan({
     content: 'iso',
     name: 'a.iso',

@@ -86,6 +86,7 @@ describe('changing a configuration', () => {
       const {noCloudInitDrive, pendingCloudInit} = (await change(course, set)) as ConfigChange
       return [noCloudInitDrive, pendingCloudInit]
     }
+
     expect(await said({pending: [field('ciuser', {value: 'ops'})]})).to.deep.equal([true, undefined])
     expect(await said({pending: drive})).to.deep.equal([undefined, true])
     expect(await said({pending: drive, status: 'stopped'})).to.deep.equal([undefined, undefined])

@@ -28,6 +28,7 @@ function finder(refused: readonly number[] = []) {
         await new Promise(setImmediate)
         busy.set(requested.node, now - 1)
         if (refused.includes(requested.vmid)) return err(failure('conflict', 'no agent'))
+
         const address = {address: `192.0.2.${requested.vmid}`, family: 4, source: 'agent'} as const
         return ok({addresses: [address, address], source: 'agent' as const})
       })(),

@@ -59,10 +59,14 @@ describe('power of guests', () => {
       if (typeof sent === 'string' || guest.node !== db.node) {
         return okAsync(typeof sent === 'string' ? sent : task('qmstart'))
       }
+
       return errAsync(sent)
     }
+
     for (const name of ['start', 'stop', 'shutdown', 'reboot'] as const) guests[name].callsFake(answer(name) as never)
+
     for (const name of ['suspend', 'resume', 'reset'] as const) qemu[name].callsFake(answer(name) as never)
+
     const done = await pve.service(PowerService).power(verb, db, {}, {deadline, pollIntervalMs: 1000})
     const result = done.match(
       ({changed, node: where, status}) => `${status} on ${where}${changed ? '' : ' already'}`,

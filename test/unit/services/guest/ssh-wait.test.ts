@@ -53,6 +53,7 @@ async function waitFor(changes: Partial<typeof READY>) {
         if (seconds() >= boot.agentAt) {
           return okAsync({addresses: seconds() < boot.addressAt ? [] : addresses, source: 'agent'})
         }
+
         return boot.isStatic ? okAsync({addresses, source: 'config', insteadOf: SILENT}) : errAsync(SILENT)
       },
     })

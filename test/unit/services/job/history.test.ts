@@ -69,6 +69,7 @@ describe('the runs of backup jobs on a real node', () => {
       expect(RECORDED.find(({path}) => path.includes(upid))?.case).to.equal(`scheduled job: ${id}`)
       expect([...log!.guests].filter(([, {state}]) => state === 'done').map(([vmid]) => vmid)).to.deep.equal(done)
       for (const vmid of done) expect(reportedFailure(id, vmid)).to.equal(undefined)
+
       for (const [vmid, reason] of Object.entries(failed)) expect(reportedFailure(id, Number(vmid))).to.contain(reason)
     })
   }

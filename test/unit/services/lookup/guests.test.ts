@@ -49,6 +49,7 @@ describe('finding guests of both kinds', () => {
       const {name: _name, ...rest} = guest(vmid, '', type, node)
       return {...rest, status: 'unknown'}
     }
+
     const some = [...guests, nameless(103, 'qemu', 'pve3'), nameless(102, 'qemu', 'pve3'), nameless(202, 'lxc', 'pve2')]
     const hint = (type: Guest['type'] | undefined, name: string) =>
       String(resolveGuest(some, type, name)._unsafeUnwrapErr().hint)

@@ -50,6 +50,7 @@ describe('node information', () => {
     sinon.assert.calledOnceWithExactly(info.lastLog, 'b2', 5)
     const filters = [{since: 'x'}, {until: 'x'}, {service: 'x'}]
     for (const filter of filters) await service.syslog('b2', {limit: 5, ...filter} as never)
+
     expect(info.syslog.args).to.deep.equal(filters.map((filter) => ['b2', {limit: 5, start: 0, ...filter}]))
     sinon.assert.calledOnce(info.lastLog)
   })

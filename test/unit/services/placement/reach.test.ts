@@ -143,6 +143,7 @@ describe('node requirements of new guests', () => {
         new Map(),
       )
     }
+
     expect((await place('lvmthin', 5))._unsafeUnwrap().warnings.join()).to.match(/5 B free .* can grow by 100 B/)
     expect((await place('lvmthin', 6))._unsafeUnwrapErr().kind).to.equal('no-capacity')
     expect((await place('lvm', 5))._unsafeUnwrapErr().kind).to.equal('no-capacity')

@@ -39,6 +39,7 @@ function world(
       },
       state(on: Guest): ResultAsync<CommandState, Failure> {
         if (on.node !== node) return errAsync(moved)
+
         const answer = answers[Math.min(log.requested++, answers.length - 1)]!
         return 'kind' in answer ? errAsync(answer) : okAsync(answer)
       },

@@ -22,6 +22,7 @@ describe('the list of tasks', () => {
       filters.push(filter)
       const kind = failures[node]
       if (kind !== undefined) return errAsync(failure(kind, `no answer from ${node}`))
+
       const ended = [task(node, 10, 'ok'), task(node, 12, 'error'), task(node, 11, 'warning')]
       return okAsync(filter.source === 'active' ? [task(node, 13, 'running')] : ended)
     })

@@ -37,6 +37,7 @@ describe('waiting for a task', () => {
       const done = await service.wait(UPID, 'clone', {deadline: 1e9})
       expect(done.isOk()).to.equal(passing.has(kind))
       if (done.isErr()) expect(done.error).to.include({kind, upid: UPID})
+
       expect(tasks.status.callCount).to.equal(passing.has(kind) ? 2 : 1)
     })
   }
@@ -149,6 +150,7 @@ describe('following the log of a task', () => {
     for await (const lines of service.follow(UPID, waitOptions)) {
       seen.push(lines.isOk() ? lines.value : lines.error.kind)
     }
+
     return seen
   }
 
@@ -284,6 +286,7 @@ describe('parallel operations', () => {
       now--
       return vmid !== 4
     }
+
     await inOrder(units, 2, act, () => true)
     expect([begun, most]).to.deep.equal([[2, 4, 1, 5], 2])
     begun.length = 0
@@ -311,6 +314,7 @@ describe('wait options', () => {
     for (const answer of [ok(1), err(failure('permission', '')), err(failure('unreachable', ''))]) {
       reportAnswer(waitOptions, '', answer)
     }
+
     reportAnswer({...waitOptions, signal: AbortSignal.abort()}, '', ok(1))
     expect(heard).to.deep.equal([undefined, undefined, 'unreachable'])
   })

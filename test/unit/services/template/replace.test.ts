@@ -64,6 +64,7 @@ async function replace({
       now.set(old.vmid, undefined)
       return okAsync({})
     }
+
     return needed === undefined ? okAsync(makePlan({preview: {}, apply}) as never) : errAsync(needed)
   })
   const done = await pve
@@ -102,6 +103,7 @@ describe('a new template', () => {
     for (const length of [50, 51, 63]) {
       expect(datedName('x'.repeat(length), provenance.builtAt, [])).to.equal(`${'x'.repeat(50)}-20260102`)
     }
+
     expect(datedName(`lab.${'x'.repeat(60)}`, provenance.builtAt, [])).to.equal(`lab.${'x'.repeat(50)}-20260102`)
   })
 })

@@ -109,6 +109,7 @@ describe('a cluster of three in detail', () => {
       const bare = cluster.log().filter((line) => !STAMP.test(line))
       expect(bare.length).to.be.greaterThan(5)
       for (const line of bare) expect(line).to.match(/^(?:drive mirror is|drive-scsi0: |all 'mirror' jobs|TASK OK)/)
+
       expect(cluster.log().filter((line) => STAMP.test(line)).length).to.be.greaterThan(10)
       const [started] = await cluster.call('GET /nodes/n2/tasks', {typefilter: 'qmstart'})
       expect(started).to.include({user: 'root@pam', status: 'OK'})
@@ -226,6 +227,7 @@ describe('a cluster of three in detail', () => {
       await cluster.make(['n1 qemu', {vmid: 500, scsi0: 'shared:1'}])
       await start(500)
       for (const node of ['n2', 'n3']) cluster.world.killNode(node, 20)
+
       expect(await cluster.outcome('DELETE /cluster/config/nodes/n3', {}, ROOT)).to.equal(
         '500 cluster not ready - no quorum?',
       )
@@ -263,6 +265,7 @@ describe('a cluster of three in detail', () => {
       for (let turn = 0; turn < 40; turn++) {
         const state = await hastate(400)
         if (seen.at(-1) !== state) seen.push(state)
+
         await pass(1)
       }
 

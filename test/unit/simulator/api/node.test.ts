@@ -35,6 +35,7 @@ describe('a simulated node', () => {
     ] as const) {
       await api.task('POST', '/nodes/n1/qemu', {vmid, memory: 64, onboot: 1, startup})
     }
+
     await api.task('POST', '/nodes/n1/qemu', {vmid: 903, memory: 64})
     expect(await api.task('POST', '/nodes/n1/startall', {vms: '901,902,903'})).to.equal('OK')
     expect(api.log()).to.deep.equal([
@@ -62,6 +63,7 @@ describe('a simulated node', () => {
     ] as const) {
       await api.task('POST', '/nodes/n1/qemu', {vmid, memory: 64, onboot: 1, startup})
     }
+
     await api.task('POST', '/nodes/n1/qemu', {vmid: 903, memory: 64})
     await api.task('POST', '/nodes/n1/qemu/903/status/start')
     api.world.killNode('n1')
@@ -79,6 +81,7 @@ describe('a simulated node', () => {
 
   it('moves all its guests away', async () => {
     for (const vmid of [911, 912]) await api.task('POST', '/nodes/n1/qemu', {vmid, memory: 64, scsi0: 'shared:1'})
+
     const vms = '911,912'
     expect(await api.failure('POST', '/nodes/n1/migrateall', {target: 'n2', vms})).to.include(
       "either 'maxworkers' parameter or max_workers in datacenter.cfg must be set!",

@@ -56,6 +56,7 @@ describe('a cluster of three whose third node loses its power', () => {
       'GET /nodes/n3/tasks',
     ]
     for (const verb of verbs) expect(await outcome(verb), verb).to.equal('595 Connection refused')
+
     await world.clock.advance(8)
     const seconds: number[] = []
     for (const verb of verbs) {
@@ -215,6 +216,7 @@ describe('a node without quorum', () => {
     ]) {
       expect(await outcome(`GET /${path}`), path).to.match(/^200 /)
     }
+
     expect(await outcome('GET /nodes/n1/qemu/501/migrate')).to.equal(NOT_READY)
     expect(named(await call('GET /nodes'), 'n1').status).to.equal('online')
     expect(named(await call('GET /nodes'), 'n2').status).to.equal('offline')
@@ -314,6 +316,7 @@ describe('a node without quorum', () => {
     for (const verb of ['suspend', 'resume', 'reset']) {
       expect(await outcome(`POST /nodes/n1/qemu/500/status/${verb}`)).to.match(/^task: OK$|^200 /)
     }
+
     expect(await outcome('POST /nodes/n1/qemu/500/status/stop')).to.equal('task: OK')
     expect(await outcome('POST /nodes/n1/qemu/500/status/start')).to.equal(NOT_READY)
     expect(await outcome('POST /nodes/n1/network', {iface: 'vmbr9', type: 'bridge'})).to.match(/^200 /)

@@ -25,6 +25,7 @@ for (const [type, vmid] of [
       expect(await api.task('POST', `${base}/vzdump`, {vmid: id, storage: 'nas', remove: 0})).to.equal('OK')
       return (await api.call('GET', `${base}/storage/nas/content`, {content: 'backup', vmid: id})).at(-1).volid
     }
+
     const restore = (volume: string, id: number, more = {}) => {
       const source = type === 'qemu' ? {archive: volume} : {ostemplate: volume, restore: 1}
       const storage = String(guest(100).config['scsi0']).split(':')[0]!

@@ -12,6 +12,7 @@ describe('a simulated shutdown that the guest ignores', () => {
     cluster = openCluster()
     await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'local:1,format=qcow2'}], ['n1 lxc', {vmid: 200}])
     for (const guest of [VM, CONTAINER]) await cluster.outcome(`POST /nodes/n1/${guest}/status/start`)
+
     cluster.world.store.of('guests').update(200, {behaviour: {}})
   })
   afterEach(() => cluster.close())
@@ -20,6 +21,7 @@ describe('a simulated shutdown that the guest ignores', () => {
     const [method, path] = request.split(' ')
     return cluster.outcome(`${method} /nodes/n1/${guest}/${path}`, params, {user})
   }
+
   /** Begins it, as the web UI does; its UPID. */
   const shutdown = async (guest: string): Promise<string> => {
     const upid = await cluster.call(`POST /nodes/n1/${guest}/status/shutdown`, {timeout: 180})
@@ -118,5 +120,6 @@ it('Proxmox VE 7.4 does not know how to overrule a shutdown', async () => {
       /^400 .*overrule-shutdown property is not defined in schema/,
     )
   }
+
   api.close()
 })

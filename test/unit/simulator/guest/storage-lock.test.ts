@@ -16,6 +16,7 @@ describe('the lock of a shared storage', () => {
     const vmids = [100, 101, 102, 103, 104, 105]
     await api.call('POST', '/storage', {storage: 'ceph', type: 'rbd', content: 'images', monhost: '192.0.2.1'})
     for (const vmid of vmids) await api.call('POST', '/nodes/pve1/qemu', {vmid, scsi0: 'ceph:1'})
+
     await clock.advance(60)
     const upids: string[] = []
     for (const vmid of vmids) {

@@ -162,6 +162,7 @@ describe('simulator journal, cut at any point of a compaction', () => {
       try {
         const {journal} = openJournal(directory, dyingDisk(operations))
         for (const batch of batches) journal.append(batch)
+
         try {
           journal.compact(replayed({snapshot: {}, batches}), 3)
         } catch (error) {

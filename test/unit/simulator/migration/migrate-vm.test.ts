@@ -41,6 +41,7 @@ describe('a migrating VM', () => {
       const own = node === from ? await cluster.call(`GET /nodes/${node}/qemu/100/status/current`) : undefined
       seen.push({at: seconds() - began, node, status: state, uptime, lock, qmp: own?.qmpstatus})
       if (own) expect(own.status).to.equal('running')
+
       await pass(0.1)
     }
 

@@ -18,6 +18,7 @@ describe('the guest agent of the simulator', () => {
   const program = (agent: {[command: string]: Json}): void => {
     api.world.store.of('guests').update(VM, {behaviour: {agent}})
   }
+
   const exec = async (...command: string[]): Promise<number> =>
     (await api.call('POST', `${at}/exec`, {command: command as never})).pid
   const status = (pid: number) => api.call('GET', `${at}/exec-status`, {pid})

@@ -39,6 +39,7 @@ export function probeRepository(address: string, login: Login): ResultAsync<Prob
 function probeRest(address: string, login: Login): ResultAsync<ProbeResult, Failure> {
   return safeTry(async function* () {
     if (!URL.canParse(address)) return fail('not-supported', 'the repository address is not a URL')
+
     const {origin, password, pathname, username} = new URL(address)
     const {RESTIC_REST_PASSWORD: otherPassword = '', RESTIC_REST_USERNAME: otherUser = ''} = login
     const user = username + password === '' ? `${otherUser}:${otherPassword}` : unescape(`${username}:${password}`)
@@ -53,6 +54,7 @@ function probeRest(address: string, login: Login): ResultAsync<ProbeResult, Fail
 
     const result = yield* probeObject(probeIn('data'))
     if (!result.isRefused) return ok(result)
+
     // The server protects the repository's `data` folder. Now test the other folders by trying to delete a nonexistent
     // file in each. A 404 response means that the server would allow deletions there.
     for (const folder of FOLDERS.slice(1)) {
@@ -102,6 +104,7 @@ function probeObject(request: SendToObject): ResultAsync<ProbeResult, Failure> {
     const overwritten = yield* request('PUT', CONTENTS)
     if (!(yield* isRefusal(yield* request('DELETE')))) return ok(allowed('deleting files'))
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
+
     // The server refused to delete our test file, but it would also do that if the credentials were wrong. Rule that
     // out by reading the file.
     const {body, status} = yield* request('GET')
@@ -117,6 +120,7 @@ function probeObject(request: SendToObject): ResultAsync<ProbeResult, Failure> {
 function isRefusal(reply: Reply): Result<boolean, Failure> {
   const {body, status} = reply
   if (isSuccess(reply)) return ok(false)
+
   const isLocked = status === 409 && /locked|retention/i.test(body)
   return status === 403 || status === 405 || isLocked ? ok(true) : fail('task-failed', `the server returned ${status}`)
 }

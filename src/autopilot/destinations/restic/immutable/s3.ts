@@ -29,6 +29,7 @@ export function openBucket(address: string, login: Login): ResultAsync<Bucket, F
         'the immutability test needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment_file',
       )
     }
+
     const {origin, pathname} = new URL(text)
     const [bucket, ...prefix] = pathname.split('/').filter(Boolean)
     let region = login['AWS_DEFAULT_REGION'] ?? DEFAULT_REGION

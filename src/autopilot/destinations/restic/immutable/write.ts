@@ -29,11 +29,13 @@ export function writeFinal(
         `this backup of ${service} has a format that an immutable restic repository cannot store`,
       )
     }
+
     const isMeasured = !stream.isOpaque || receipt.sizeBytes === undefined
     const measured = isMeasured ? yield* measureStream(stream) : undefined
     const sha256 = stream.isOpaque ? undefined : measured?.sha256
     const tags = backupTags(service, {...receipt, sizeBytes: receipt.sizeBytes ?? measured?.bytes ?? 0}, stream)
     if (sha256 !== undefined) tags.push(`${CHECKSUM}=${sha256}`)
+
     const hostname = label.computer ?? os.hostname()
     const planned = {hostname, paths: [streamFile(service)], time: new Date(label.time).toISOString()}
     const finalTags = signedInAdvance(planned, tags, key)

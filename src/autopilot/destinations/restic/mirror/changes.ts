@@ -29,6 +29,7 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
+
     // These entries encode `/` in their paths as NUL, so `/` is free to use as a separator.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
@@ -54,9 +55,11 @@ export function sortedListing(files: FileSet): ResultAsync<[PackedList, readonly
   let bytes = 0
   const listed = files.list(({fingerprint, inode, path, sizeBytes}) => {
     if (/\/\.{0,2}\/|\/\.{1,2}$/.test(path)) throw new Error('the list of files has an invalid path')
+
     const packed = [sortKey(path), sizeBytes, inode, fingerprint].join(SEPARATOR)
     bytes += packed.length
     if (bytes > MAX_LISTING_BYTES) throw new Error('there are too many files')
+
     listing.push(packed)
   })
   return listed.map((warnings) => {
@@ -65,6 +68,7 @@ export function sortedListing(files: FileSet): ResultAsync<[PackedList, readonly
     for (const [index, file] of listing.sort().entries()) {
       if (keyOf(file) !== keyOf(listing[index - 1])) sorted.push(file)
     }
+
     listing.length = 0
     return [sorted, warnings]
   })

@@ -35,6 +35,7 @@ export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, und
     const entry = JSON.parse(line) as IndexEntry
     const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
     if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the file index has an invalid entry')
+
     yield entry
   }
 }
@@ -48,11 +49,13 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   return (entry) => {
     const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
     if (inode === undefined) return entry
+
     // Two paths with the same inode are normally hard links. Compare their contents too, because the file may have been
     // replaced during the backup.
     const key = `${inode} ${type} ${sha256 ?? entry.link}`
     const first = firstNames.get(key)
     if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}
+
     firstNames.set(key, path)
     return entry
   }

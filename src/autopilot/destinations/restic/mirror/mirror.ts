@@ -112,6 +112,7 @@ export class Mirror {
   changedFiles(listing: PackedList, hasParent: boolean): ResultAsync<PackedList, Failure> {
     return this.#try(async () => {
       if (!hasParent) await this.replaceIndex([])
+
       const changed = new PackedList()
       await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {
         const {fingerprint} = unpack(file)
@@ -137,13 +138,16 @@ export class Mirror {
     const save = async (entry: TarEntry, take: Take): Promise<void> => {
       const isExpected = fetched.has(entry.path) && fetched.get(entry.path) === undefined && entry.type !== 'link'
       if (!isExpected) throw new Error('the host sent a file that was not requested')
+
       dataBytes += entry.size
       if (dataBytes > maxBytes) throw new Error(`the files no longer fit in the free space of ${this.folder}`)
+
       const number = count++
       const sha256 = entry.type === 'file' ? await saveFile(this.#incomingFile(number), entry, take) : undefined
       const json = JSON.stringify({...entry, sha256})
       metadataBytes += json.length
       if (metadataBytes > MAX_METADATA_BYTES) throw new Error('the attributes of the files are too large to store')
+
       fetched.set(entry.path, {json, number})
     }
 
@@ -175,6 +179,7 @@ export class Mirror {
         const fresh = received && withRevision({...(JSON.parse(received.json) as IndexEntry), fingerprint}, stored)
         const entry = fetched.has(name) ? fresh : stored
         if (entry === undefined) return
+
         const contents = received && entry.type === 'file' ? this.#incomingFile(received.number) : undefined
         const line = JSON.stringify(entry.inode === inode ? entry : {...entry, inode})
         tree.add(entry, contents)
@@ -188,10 +193,12 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
+
       // restic rereads a file when its modification time changes. Derive this file's time from its checksum, so that
       // restic rereads it only when its contents change.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
+
       this.#checksum = checksum
       const written = [INDEX_FILE, ...filled.map((line) => (JSON.parse(line) as IndexEntry).path)]
       const times = written.map((name) => tree.changeTime(name))
@@ -255,6 +262,7 @@ async function saveFile(file: string, entry: TarEntry, take: Take): Promise<stri
         for (let done = 0; done < chunk.length;) {
           done += fs.writeSync(descriptor, chunk, done, chunk.length - done, position + done)
         }
+
         position += chunk.length
       }
     }

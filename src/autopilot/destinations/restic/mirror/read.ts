@@ -72,8 +72,10 @@ function readArchive(reader: SnapshotReader, root: string, sink: Sink): ResultAs
         const isParent = entry.type === 'directory' && isWithin(root, path)
         if (!isParent && !isWithin(path, root)) continue
         if (entry.size > 0) needed = path === target ? 'file' : 'directory'
+
         lines += `${JSON.stringify(entry)}\n`
         if (lines.length < 2 ** 16) continue
+
         yield lines
         lines = ''
       }
@@ -169,6 +171,7 @@ async function* fileData(entry: IndexEntry, take: Take): Chunks {
   let storedBytes = 0
   for (const [offset, length] of extentsOf(entry)) {
     if (offset > position) await drain(hashed(offset - position))
+
     yield* hashed(length)
     position = offset + length
     storedBytes += length
@@ -176,5 +179,6 @@ async function* fileData(entry: IndexEntry, take: Take): Chunks {
 
   if (entry.size > position) await drain(hashed(entry.size - position))
   if (hash.digest('hex') !== entry.sha256) throw new Error(`${toText(entry.path)} does not match its checksum`)
+
   yield padding(storedBytes)
 }

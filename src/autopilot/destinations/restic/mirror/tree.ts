@@ -59,6 +59,7 @@ export class MirrorTree {
   add(entry: IndexEntry, contents?: string): void {
     const {path, type} = entry
     if (path === '/') return
+
     while (!path.startsWith(this.#open.at(-1)!.prefix)) this.#leave()
     const {prefix} = this.#open.at(-1)!
     for (let end = path.indexOf('/', prefix.length); end >= 0; end = path.indexOf('/', end + 1)) {
@@ -92,6 +93,7 @@ export class MirrorTree {
 
   #addDirectory(path: ByteString, entry?: IndexEntry): void {
     if (this.#claim(path, (stats) => stats.isDirectory()) === undefined) fs.mkdirSync(this.#locate(path), 0o755)
+
     this.#enter(`${path}/`, entry)
   }
 
@@ -103,6 +105,7 @@ export class MirrorTree {
       (stats) => stats.isSymbolicLink() && target.equals(fs.readlinkSync(file, 'buffer')),
     )
     if (found === undefined) fs.symlinkSync(target, file)
+
     this.#setMetadata(file, entry, found)
   }
 
@@ -118,6 +121,7 @@ export class MirrorTree {
     if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined) {
       throw new Error('two files have the same name, perhaps differing only in case')
     }
+
     fs.renameSync(contents, file)
     this.#setMetadata(file, entry)
   }
@@ -143,10 +147,13 @@ export class MirrorTree {
     if (['', '.', '..'].includes(name) || path === INDEX_FILE) {
       throw new Error('a file cannot be stored because its name is reserved for internal use')
     }
+
     if (!unclaimed.delete(name)) return undefined
+
     const file = this.#locate(path)
     const stats = fs.lstatSync(file)
     if (canStay(stats)) return stats
+
     fs.rmSync(file, {recursive: true})
     return undefined
   }
@@ -184,8 +191,10 @@ export class MirrorTree {
 
     const mode = (entry.mode & 0o1777) | (type === 'directory' ? 0o700 : 0o400)
     if (type !== 'symlink' && (stats.mode & 0o1777) !== mode) fs.chmodSync(file, mode)
+
     const time = mirrorTime(entry)
     if (stats.mtimeMs === time * 1000) return
+
     fs.lutimesSync(file, time, time)
     if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000) {
       throw new Error("the folder's filesystem does not store exact modification times")

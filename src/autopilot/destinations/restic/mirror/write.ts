@@ -78,6 +78,7 @@ export function writeMirror(
       .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
       .orElse((failed) => {
         if (failed.kind !== 'not-supported') return err(failed)
+
         const warning = `could not transfer only the changed files (${failed.message}), so all files were read again and stored as one tar archive`
         return ResultAsync.fromSafePromise(mirror.remove())
           .andThen(() => writeStream(writing, stream))
@@ -102,6 +103,7 @@ function chooseParent(
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous).format !== INDEXED) return ok(undefined)
+
     const dumped = yield* repository.restic.pipe(['dump', previous.id, INDEX_FILE], (bytes) =>
       mirror.replaceIndex(bytes),
     )
@@ -126,6 +128,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
     const warnings = new Set(listWarnings)
     let totalBytes = 0
     for (const file of changed.from()) totalBytes += unpack(file).sizeBytes
+
     meter = startMeter({totalBytes, isBatched: true})
     const counted = withMeter(source, meter)
     let done = 0
@@ -141,13 +144,16 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
         // Stop our own progress meter after the last batch of files is fetched, because restic reports the progress
         // from here on.
         if (done === changed.length) meter?.end()
+
         for (const warning of readWarnings) warnings.add(warning)
+
         const expected = yield* mirror.update(listing, fetched, readWarnings)
         return snapshotMirror(context, {parent, expected, isLast})
       })
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
       if (isLast) return ok({record, warnings: [...warnings]})
+
       // A large backup is uploaded in batches. Keep each finished batch's snapshot, so that a failed backup can resume
       // from it. The next successful backup removes these snapshots.
       writing.uncommitted.delete(record.id)
@@ -220,6 +226,7 @@ function snapshotMirror(
     // exit code can mean that it stored our empty placeholder files instead. Reject such a backup.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
+
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!

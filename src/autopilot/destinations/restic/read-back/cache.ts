@@ -30,6 +30,7 @@ export class CheckCache {
    */
   evict(selection: Selection): void {
     if (this.folder === undefined || selection === 'none') return
+
     const cache = path.join(this.folder, 'cache')
     try {
       for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {

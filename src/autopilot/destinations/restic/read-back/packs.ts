@@ -55,6 +55,7 @@ export function check(checked: CheckedRepository, wanted: Selection, isUrgent = 
     }
 
     if (found.needsRepair) return ok()
+
     // After a repair, snapshots lack the lost data until a backup stores it again.
     memory.setDamagedSnapshots(found.errors === '' ? [] : yield* incompleteSnapshots(checked))
     memory.damage = 'no'
@@ -120,6 +121,7 @@ function checkAndConfirmDamage(
     const {folder} = checked.repository
     if (folder === undefined) cache.evict(memory.damage === 'no' ? selection : 'all')
     else await folder.dropCache((yield* folder.scan()).filter(({id}) => isSelected(selection, id)))
+
     const options = folder === undefined ? cache.checkOptions : []
     const {cause, stderr, stdout} = yield* runCheck(checked, selection, ['--verbose', ...options], isUrgent)
     const errors = cause === undefined ? '' : stderr
@@ -131,6 +133,7 @@ function checkAndConfirmDamage(
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
     // Without an index, restic has read no data, so its report says nothing about the packs.
     if (BROKEN_INDEX.test(errors)) return ok({errors, hasNewDamage: false, needsRepair: true})
+
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))
     // If an index file was lost, the data that snapshots lack is still in the orphans, which a prune would delete.
     const mayLackIndex = errors !== '' && orphans.size > 0
@@ -215,7 +218,9 @@ function findDamaged(
       if (failed !== undefined) {
         return UNREADABLE.test(failed.message) ? repository.confirmPresent().map(() => true) : err(failed)
       }
+
       if (hash.digest('hex') !== id) return ok(true)
+
       onIntact?.(id)
       return ok(false)
     })

@@ -47,9 +47,11 @@ function connectHint({kind}: Failure): string {
   if (kind === 'not-supported') {
     return 'Install mariadb-client. For a remote server, you can instead set "image" to a matching Docker image under "databases" in the config file.'
   }
+
   if (kind === 'authentication') {
     return 'Set "user" and "password" for this database under "databases" in the config file.'
   }
+
   return 'Check that the server is running. If it has no socket, set its port under "databases" in the config file.'
 }
 

@@ -104,6 +104,7 @@ function dump(
         : undefined
       if (database === undefined || (!database.isReadable && only === undefined)) {
         if (name !== 'template1') skipped.push(name)
+
         continue
       }
 
@@ -140,6 +141,7 @@ function load(folder: string, contents: DumpContents, shell: Shell): ResultAsync
   const loading = safeTry(async function* () {
     const settings = SETTINGS.safeParse(contents.settings).data
     if (settings === undefined) return fail('check-failed', 'the manifest of the database dump is damaged')
+
     const databases = yield* parse(settings.databases, z.array(z.string())).mapErr(blameDump)
     const rolesFile = `${folder}/${ROLES_FILE}`
     for (const file of [rolesFile, ...databases.map((name) => fileOf(folder, name))]) {
@@ -162,6 +164,7 @@ function load(folder: string, contents: DumpContents, shell: Shell): ResultAsync
         blameDump({...failed, message: `database ${name}: ${failed.message}`})
       const violations = yield* run(scripts.LOAD_DATABASE, [name], fileOf(folder, name)).mapErr(blameDatabase)
       for (const violation of violations.split('\n').filter(Boolean)) warnings.push(`database ${name}: ${violation}`)
+
       const output = yield* run(scripts.CHECK_DATABASE, [name]).mapErr(blameDatabase)
       for (const line of output.split('\n').filter(Boolean)) {
         const [table, rows] = yield* parse(line, COUNT).mapErr(blameDump)
@@ -231,6 +234,7 @@ function countRows(outline: string): ReadonlyMap<string, number> | undefined {
       // Inside table data, look only for the end marker, because a row can look like any other line of the dump.
       if (text !== String.raw`\.`) continue
       if (table !== undefined) addRows(tables, table, line - firstRow)
+
       firstRow = undefined
       isInSection = false
     } else if (text === 'FROM stdin;') {

@@ -31,6 +31,7 @@ export function checkIdentity(service: ServiceSettings, record: ApplicationRecor
   if (path === undefined || !(path === configured || [path, posix.dirname(path)].includes(compose.folder))) {
     return refuse(`compose: ${configured ?? compose.folder}`)
   }
+
   return (service.project ?? compose.name) === compose.name ? ok() : refuse(`project: ${compose.name}`)
 }
 
@@ -58,6 +59,7 @@ export function checkNames(
       const folder = (Object(labels) as Record<string, unknown>)[FOLDER_LABEL]
       return typeof folder === 'string' && folder.startsWith('/') ? [folder] : []
     }
+
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
     // A Compose project with the same name in a different folder is normally a conflict. Allow it if the config file

@@ -68,11 +68,14 @@ export function recreateContainers(
       const definitions = yield* readDefinitions(present, daemon)
       const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
       if (outdated.length === 0) break
+
       for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
+
       present = present.filter((container) => !outdated.includes(container))
     }
 
     for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
+
     const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
     yield* retryInDependencyOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
     return ok(warnings)
@@ -101,6 +104,7 @@ export function isOutdated(
  */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): ResultAsync<Prose[], Failure> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
+
   const aside = `${name}-replaced-${id.slice(0, 12)}`
   return docker(['update', '--restart=no', id], daemon)
     .andThen(() => docker(['rename', id, aside], daemon))
@@ -167,6 +171,7 @@ export function retryInDependencyOrder<T>(
       }
 
       if (failed.length === pending.length) yield* err(failures.get(failed[0]!)!)
+
       pending = failed
     }
 

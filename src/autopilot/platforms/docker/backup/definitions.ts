@@ -33,6 +33,7 @@ export function inspect<T>(
   {host, programs}: Docker,
 ): ResultAsync<T[], Failure> {
   if (names.length === 0) return okAsync([])
+
   const printed = programs.run({command: 'docker', args: [kind, 'inspect', '--', ...names], host})
   return new ResultAsync(printed).andThen((text) => parseDockerJson(text, z.array(schema)))
 }
@@ -110,6 +111,7 @@ function withAnonymousVolumes({Binds, Mounts}: Inspected['HostConfig'], {mounts}
   const byTarget = new Map((Mounts ?? []).map((mount) => [mount.Target.replace(/(?<=.)\/+$/, ''), mount]))
   for (const {destination, isReadOnly, volume} of mounts) {
     if (volume === undefined || Binds?.some((bind) => bind.startsWith(`${volume}:`)) === true) continue
+
     const declared = byTarget.get(destination) ?? {Type: 'volume', Target: destination}
     byTarget.set(destination, {...declared, Source: volume, ReadOnly: isReadOnly})
   }

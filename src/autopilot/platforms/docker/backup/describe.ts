@@ -59,6 +59,7 @@ export function currentRecord(service: DockerService, programs: Programs): Resul
 export async function localImages(service: DockerService, programs: Programs): Promise<Component[]> {
   const application = await readApplication(service, programs)
   if (application.isErr()) return []
+
   const {containers, project} = application.value
   const names = new Set<string>()
   for (const container of containers) {

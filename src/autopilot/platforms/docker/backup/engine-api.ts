@@ -35,8 +35,10 @@ export function post(path: string, body: object, action: string, {host, programs
     child.stdin.write(`${head.join('\r\n')}\r\n\r\n${json}`)
     const end = await ended
     if (/^HTTP\/1\.\d 2/.test(response)) return ok()
+
     const failed = response === '' ? failureOfProgram(program, end) : undefined
     if (failed !== undefined) return err(failed)
+
     const answer = parseDockerJson(response.slice(response.indexOf('\r\n\r\n')), z.object({message: z.string()}))
     return fail('task-failed', `cannot ${action}: ${answer.unwrapOr({message: 'Docker gave no reason'}).message}`)
   }

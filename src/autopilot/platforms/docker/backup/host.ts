@@ -57,6 +57,7 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Res
       volumes.map((volume) => {
         const present = existing.find(({name}) => name === volume.name)
         if (present !== undefined) return {...present, exists: true}
+
         const path = isBindVolume(volume)
           ? volume.options['device']!
           : posix.join(root, 'volumes', volume.name, '_data')
@@ -103,6 +104,7 @@ export function locateTargets(
       const index = folders.findIndex((folder) => isWithin(stored, folder))
       const volume = volumes[index]
       if (volume !== undefined) return {volume, path: volume.path + stored.slice(folders[index]!.length)}
+
       const link = links.find(({path, realPath}) => realPath === stored && existing.includes(path))
       return {path: link?.path ?? stored}
     })

@@ -139,6 +139,7 @@ export function sortedJson(value: unknown): string {
 export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
   const checked = recordSchema.safeParse(parseDockerJson(text, z.unknown()).unwrapOr(undefined))
   if (checked.success) return ok(checked.data)
+
   const field =
     checked.error.issues[0]?.path
       .slice(0, 4)

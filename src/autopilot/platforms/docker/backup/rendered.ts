@@ -81,6 +81,7 @@ function hasPlainSource<Mount extends {source: string | undefined}>(mount: Mount
 
 function longForm(mount: string | z.infer<typeof mountSchema>): z.infer<typeof mountSchema> {
   if (typeof mount !== 'string') return mount
+
   const [source = '', target, options = ''] = mount.split(':')
   return target === undefined ? {target: source} : {target, read_only: options.split(',').includes('ro')}
 }

@@ -96,6 +96,7 @@ function preview(context: Context, components: readonly string[]): ResultAsync<R
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
+
     // The backup may contain paths that the application no longer uses. Assume that the restore will replace them,
     // because checking would require reading the backup.
     const used = await context.files.paths(context.service, context.programs)
@@ -117,6 +118,7 @@ function prepare(
     const storedPaths = yield* outermostPaths(components, context)
     const stored = yield* readRecord(metadata, programs)
     if (stored !== undefined) yield* checkIdentity(service, stored)
+
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
     const {kept, links, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
     const {images, substitutes} = yield* inPhase('getting images', () =>
@@ -136,6 +138,7 @@ function prepare(
       const container = record.containers.find(({image}) => image.id === id)
       return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
     }
+
     const stop = (): ResultAsync<void, Failure> =>
       safeTry(async function* () {
         yield* stopContainers(record, context)
@@ -174,6 +177,7 @@ function outermostPaths(
   const named = components.filter((name) => name.startsWith('/') && !isWithin(name, METADATA_FOLDER))
   return safeTry(async function* () {
     if (named.length === 0) return ok(yield* await files.paths(service, programs))
+
     const invalid = named.find((path) => path === '/' || !isPlainPath(path))
     if (invalid === undefined) return ok(outermost(named))
     return fail('refused', `the backup of ${service.name} would replace ${invalid}, which is not a safe path`, {
@@ -263,6 +267,7 @@ function survey(
     for (const place of places.filter(({content}) => content === 'nothing')) {
       yield* checkTarget(service.name, place, {trusted})
     }
+
     return ok({...chosen, members, volumes, links})
   })
 }
@@ -327,6 +332,7 @@ function stopContainers(record: ApplicationRecord, daemon: Docker): ResultAsync<
     for (let attempt = 0; attempt < 3; attempt++) {
       const running = (yield* membersOf(record, daemon)).filter((container) => isRunning(container))
       if (running.length === 0) return ok()
+
       yield* docker(['stop', ...running.map(({id}) => id)], daemon)
     }
 

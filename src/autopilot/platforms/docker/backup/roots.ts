@@ -129,6 +129,7 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
+
     // A single bind-mounted file is probably the application's config file, so restore it. But never overwrite a system
     // file, or a file that another application also uses.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
@@ -191,6 +192,7 @@ export function checkTarget(
       hint: 'Restore the backup to a folder with --to DIR',
     })
   }
+
   if (detachedVolume !== undefined) {
     return fail('refused', `cannot restore the volume ${detachedVolume}: Docker mounts it only while it is in use`, {
       hint: `To restore everything else, add ${path} to the exclude setting of ${service} for this restore. To get the files of the volume, use --to DIR`,
@@ -198,6 +200,7 @@ export function checkTarget(
   }
 
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
+
   const allow = runOn('host')`mkdir -p ${posix.dirname(path)} && touch ${path + PERMIT}`
   return fail('refused', `the restore would write to ${path}, a system path that ${service} does not currently use`, {
     hint: prose`If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
@@ -207,6 +210,7 @@ export function checkTarget(
 function checkWriters(service: string, path: string, users: readonly Neighbor[]): Result<void, Failure> {
   const writers = users.filter(({isRunning, paths}) => isRunning && paths.some(({isReadOnly}) => !isReadOnly))
   if (writers.length === 0) return ok()
+
   const stop = runOn('host')`docker stop ${writers.map(({name}) => name)}`
   return fail('refused', `cannot replace ${path}: other running containers write to it (${namesOf(writers)})`, {
     hint: prose`To restore the path for those containers too, first run: ${stop}. To leave it unchanged, add the shared path to the exclude setting of ${service}`,

@@ -49,18 +49,21 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     const warnings: Prose[] = []
     const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
       if (containers.length === 0) return err(failed)
+
       warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
       return ok(undefined)
     })
     const images = new Map(restoring.images)
     for (const container of containers) {
       if (images.has(container.image.id)) continue
+
       images.set(container.image.id, yield* rebuildImage(container, restoring, daemon))
       warnings.push(`the image ${container.image.name} was rebuilt, and may differ from the backed-up version`)
     }
 
     if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
     else warnings.push('the backup records no image versions, so the images named in the Compose file were used')
+
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
     // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
     // because it may not name the container that crashed.
@@ -99,6 +102,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     )) {
       warnings.push(`the container ${name} is not in the backup, and stays stopped`)
     }
+
     return ok(warnings)
   })
 }
@@ -109,6 +113,7 @@ function restoredProject(
 ): ResultAsync<ComposeProject | undefined, Failure> {
   return safeTry(async function* () {
     if (service.compose === undefined) return ok(undefined)
+
     const invocation = isRecorded ? record.compose : undefined
     const location = {path: service.compose, project: service.project, host, invocation}
     return ok(yield* await readProject(location, programs))
@@ -139,6 +144,7 @@ function composeUp(
   const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
   if (!hasContainers) return up()
   if (!hasInlineFiles) return up('--no-recreate')
+
   const hint = prose`Run ${runOn('host')`docker compose up -d --force-recreate`} with the variables that the project was started with.`
   return checkRecreatable(project, daemon.programs)
     .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
@@ -157,6 +163,7 @@ export function rebuildImage(
   return safeTry(async function* () {
     const built = restoring.built.get(image.id)
     if (built !== undefined) return ok(built)
+
     const project = yield* restoredProject(restoring, daemon)
     if (project !== undefined && service !== undefined) {
       yield* compose(project, ['build', service], daemon)
@@ -202,9 +209,11 @@ function waitUntilHealthy(
       // Compare the start times too, because a crash-looping container may happen to be running at every poll.
       const starts = containers.map(({startedAt}) => startedAt).join(' ')
       if (poll > 0 && starts !== lastStarts) problems.push({text: 'containers keep restarting', state: 'restarting'})
+
       lastStarts = starts
       steady = problems.length === 0 ? steady + 1 : 0
       if (steady === STEADY_POLLS) return ok()
+
       // Give a running but unhealthy container more time, because it may just start more slowly than its health check
       // allows.
       const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')

@@ -68,6 +68,7 @@ export function pathsOfRemovedServices(
     const added = current.filter((mount) => !before.some(({service}) => service === mount.service))
     for (const {destination, path} of before) {
       if (seen.has(path)) continue
+
       seen.add(path)
       const isShared = needed.some((mount) => isWithin(path, mount.path) || isWithin(mount.path, path))
       // A new service with the same mount point may be the old one under another name, on an empty volume.

@@ -21,6 +21,7 @@ export const compose: CheckKind = {
   async find({host, path, project}: ComposeCheck, {programs}) {
     const application = await readApplication({compose: path, host, project}, programs)
     if (application.isErr()) return problemOf(application.error)
+
     const lasting = problemsOf(application.value).filter(({state}) => state !== 'starting')
     return lasting.length === 0 ? undefined : lasting.map(({text}) => text).join(', ')
   },

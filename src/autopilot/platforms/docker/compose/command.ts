@@ -62,6 +62,7 @@ export function runConfig(
 
     const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...read], host, programs)
     if (kind === '') return notInstalled('Compose', 'docker-compose', host)
+
     const isOld = kind === 'program'
     // The Compose files use $PWD, which originally came from the user's shell. Assume that it was the project folder,
     // as it nearly always is.

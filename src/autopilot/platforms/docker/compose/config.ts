@@ -77,9 +77,11 @@ export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: 
   )
   const onHost = (source: string): string => {
     if (source.startsWith('/')) return bindSource(posix.resolve(unescaped(source)), invocation)
+
     const {external, name} = volumes?.[source] ?? {}
     return name ?? (external ? source : `${invocation.name}_${source}`)
   }
+
   return all.map(([name, service]) => {
     const {build, environment, image, platform, profiles = [], pull_policy: policy} = service
     const mounts = new Map(
@@ -138,6 +140,7 @@ function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): str
  */
 export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
   if (invocation.mountFolder === undefined) return undefined
+
   const overrides = Object.entries(services).map(([name, service]) => {
     const volumes = mountsOf(service)
       .filter(({source}) => isWithin(source, invocation.folder))

@@ -33,6 +33,7 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
   for (const {destination, service: name, source} of mounts) {
     const service = project.services.find((candidate) => candidate.name === name)
     if (service === undefined || isSystemPath(source) || project.files.includes(source)) continue
+
     const planned = service.mounts?.get(destination)
     // An anonymous volume is not lost when Compose recreates a container, because the new container inherits it.
     const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
@@ -63,6 +64,7 @@ function lostVariables(
 ): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
     if (containers.length === 0) return ok([])
+
     const undefinedIn = yield* undefinedVariables(project, programs)
     const args = ['container', 'inspect', '--format', '{{json .Config.Env}}', ...containers.map(({id}) => id)]
     const printed = yield* await programs.run({command: 'docker', args, host: project.host})
@@ -70,6 +72,7 @@ function lostVariables(
     const changes = containers.flatMap((container, index) => {
       const service = project.services.find(({name}) => name === container.service)
       if (service === undefined) return []
+
       const variables = (environments[index] ?? []).map((entry) => {
         const [key = ''] = entry.split('=', 1)
         const planned = service.environment?.get(key)
@@ -80,6 +83,7 @@ function lostVariables(
       if (service.image !== undefined && service.image !== container.imageName) {
         variables.push(undefinedIn.get(service.name))
       }
+
       return variables
         .filter((variable) => variable !== undefined)
         .map(
@@ -117,6 +121,7 @@ function undefinedVariables(
     for (const text of texts.slice(envFiles.length)) {
       for (const [name, {environment, image}] of (await parseComposeFile(text)).services) {
         if (image !== undefined) found.set(name, firstUndefined(image))
+
         const entries = Array.isArray(environment)
           ? environment.map((entry) => [String(entry).split('=', 1)[0], entry])
           : Object.entries(Object(environment) as object)

@@ -80,6 +80,7 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
   const {labels, project: name, service} = container
   const workingDir = labels[`${LABEL}.project.working_dir`] ?? ''
   if (name === undefined || service === undefined || !/^\/\P{Cc}*$/u.test(workingDir)) return undefined
+
   const labelFolder = posix.resolve(workingDir)
   const fileList = splitList(labels[`${LABEL}.project.config_files`]).filter((file) => !STANDARD_INPUT.includes(file))
   const envList = splitList(labels[`${LABEL}.project.environment_file`])

@@ -52,6 +52,7 @@ export function saveProjectMemory(location: ComposeLocation, seen: ProjectMemory
   const before = loadProjectMemory(location, programs)
   const text = JSON.stringify({...before, ...seen})
   if (file === undefined || text === JSON.stringify(before)) return
+
   const temporary = `${file}.${randomUUID()}`
   try {
     fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})

@@ -94,6 +94,7 @@ export async function locateProject(
     if (docker === '') {
       return type === undefined ? notFound(missing, host) : notInstalled('Docker', 'docker.io docker-compose', host)
     }
+
     if (given !== undefined) return ok({invocation: given, missing, hostContainers: []})
 
     const hostContainers = yield* await inspectContainers([], host, programs)
@@ -152,6 +153,7 @@ export async function renderProject(
     const {host} = location
     const {folder, name: knownName} = located.invocation
     if (located.missing.length > 0) return notFound(located.missing, host)
+
     const ids = located.hostContainers.filter(({project}) => project === knownName).map(({id}) => id)
     const {compose, config, isOld, name, rendered} = yield* runConfig(
       located.invocation,

@@ -144,6 +144,7 @@ export function containerProblems(
   containers: readonly Container[],
 ): ContainerProblem[] {
   if (containers.length === 0) return [{text: 'the project is down: it has no containers', state: 'failed'}]
+
   const problems = services.flatMap((service): ContainerProblem[] => {
     const own = containers.filter((container) => container.service === service.name)
     if (own.length === 0) return service.isOptional ? [] : [{text: `${service.name} has no container`, state: 'failed'}]

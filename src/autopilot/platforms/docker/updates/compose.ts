@@ -102,6 +102,7 @@ function startProject(
     for (let round = 0; round < MAX_ORPHAN_ROUNDS; round++) {
       const orphans = yield* findOrphans(project, services, programs)
       if (orphans.length === 0) break
+
       const recreated = await composeUp(project, ['--no-deps', '--force-recreate', ...orphans], programs)
       // The orphans may be the reason why `compose up` has failed, so try again once they are recreated.
       const shouldRetry = started.isErr() && recreated.isOk()

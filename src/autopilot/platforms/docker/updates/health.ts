@@ -38,9 +38,11 @@ export class StackHealth {
     for (;;) {
       const containers = await this.stack.containers()
       if (containers.isErr()) return err(containers.error)
+
       const problems = this.#problemsOf(services, containers.value)
       const isStarting = problems.length > 0 && problems.every(({state}) => state === 'starting')
       if (!isStarting || awakeTime(this.clock) > deadline) return this.#verdict(containers.value, problems)
+
       await this.clock.sleep(POLL_MS)
     }
   }

@@ -33,6 +33,7 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
     const {available, installed} = describeImage({...image, newest: id}, versions)
     return `${installed} ${available}`
   }
+
   const readyAt = (image: ChangedImage, sighting: Sighting): number => {
     const release = releaseOf(image, sighting)
     const members = histories

@@ -108,6 +108,7 @@ export class ImageUpdates implements Updater {
         const {services, stopped} = yield* this.#readServices('update')
         const containers = yield* await this.#stack.containers()
         if (containers.length === 0) return ok(undefined)
+
         this.#health.expectStillRunning(containers)
 
         // A container whose image is gone cannot be rolled back. That only matters if the update replaces it.
@@ -157,6 +158,7 @@ export class ImageUpdates implements Updater {
         if (previous.size === 0) {
           return fail('not-found', `the Docker images that were in use before update run ${run} no longer exist`)
         }
+
         yield* this.#startContainers(byImageName(services, previous), {areNewest: false, stopped})
         return checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),
@@ -209,6 +211,7 @@ export class ImageUpdates implements Updater {
     return safeTry(
       async function* (this: ImageUpdates) {
         if (this.#lastCheck !== undefined) return ok(this.#lastCheck.newest)
+
         const containers = yield* await this.#stack.containers()
         const {newest} = yield* pullImages(this.#store, services, containers, this.#stack.pullHint)
         return ok(newest)

@@ -42,6 +42,7 @@ export function pullImages(
     const newest = yield* store.idsOf(names.filter((name) => !local.includes(name)))
     const tagged = await store.tag(tagsAfterPull(names, before, newest))
     if (pulled.isErr()) return err({hint, ...pulled.error})
+
     yield* tagged
 
     const previouslyPulled = compact(marks.map((mark) => before.get(mark)))
@@ -82,6 +83,7 @@ function pullEach(
 function tagsAfterPull(names: readonly string[], before: ImageIds, newest: ImageIds): ImageIds {
   const tags = new Map<string, string>()
   for (const [name, id] of newest) tags.set(newImageMark(name), id)
+
   for (const name of names) {
     const old = before.get(name)
     if (old !== undefined && old !== newest.get(name)) tags.set(name, old)
@@ -121,6 +123,7 @@ export function uncheckedImages(
     if (local.includes(image)) {
       return unchecked('the image is local or needs a registry login, so a restore cannot pull it either')
     }
+
     if (!isTag(image)) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)
   })

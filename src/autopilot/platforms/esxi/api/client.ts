@@ -115,6 +115,7 @@ export class Esxi {
       if (result.isOk()) return result.value === undefined ? undefined : ok(result.value)
       return result.error.kind === 'unreachable' && failedPolls < MAX_FAILED_POLLS ? undefined : err(result.error)
     }
+
     return new ResultAsync(
       until(poll, {
         clock,
@@ -158,8 +159,10 @@ export class Esxi {
           for (const object of reply.find('returnval')?.all('objects') ?? []) {
             objects.push(yield* decode(object, action))
           }
+
           const token = reply.textAt('returnval.token')
           if (!token) return ok<readonly ObjectProperties[]>(objects)
+
           call = {action, method: 'ContinueRetrievePropertiesEx', target, parameters: {token}}
         }
 
@@ -177,6 +180,7 @@ function decode(object: XmlNode, action: string): Result<ObjectProperties, Failu
   const failures = object.all('missingSet').map((missing) => localizedFailure(action, missing.find('fault')))
   const denied = failures.find((failed) => isFault(failed, 'NotAuthenticated') || isFault(failed, 'NoPermission'))
   if (denied !== undefined) return err(denied)
+
   const values = new Map<string, XmlNode>()
   for (const property of object.all('propSet')) {
     const value = property.find('val')

@@ -95,6 +95,7 @@ export function findInDatastoreRoots(esxi: Esxi, pattern: string): ResultAsync<r
     const found: DatastorePath[] = []
     for (const {browser, isAccessible, name} of yield* listDatastores(esxi)) {
       if (!isAccessible || browser === undefined) continue
+
       const result = yield* esxi.task({
         action: `list datastore ${name}`,
         method: 'SearchDatastore_Task',

@@ -33,6 +33,7 @@ export function readHardware(esxi: Esxi, ref: Ref): ResultAsync<Hardware, Failur
     if (devices === undefined) {
       return fail('conflict', `${esxi.name} does not report the devices of ${ref.type} ${ref.id}`)
     }
+
     const disks = devices.filter(({type}) => type === 'VirtualDisk')
     const types = devices.map(({type}) => type)
     return ok({
@@ -60,7 +61,9 @@ function diskOf(disk: XmlNode, devices: readonly XmlNode[]): VirtualDisk {
       },
     }
   }
+
   if (disk.textAt('backing.diskMode')?.startsWith('independent') !== true) return {slot, file}
+
   const reason = 'this is an independent disk, which ESXi snapshots do not include'
   return {slot, file, leftOut: {reason, remedy: 'change its disk mode to Dependent in the ESXi Host Client'}}
 }

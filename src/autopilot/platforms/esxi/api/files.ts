@@ -30,6 +30,7 @@ export function readFile(esxi: Esxi, file: DatastorePath, maxBytes: number): Res
       const read = await readBody(session.host, response, signal, maxBytes)
       const pauseMs = RETRY_PAUSES_MS[attempt]
       if (read.isOk() || read.error.kind !== 'unreachable' || pauseMs === undefined) return read
+
       await session.clock.sleep(pauseMs, signal)
     }
   })
@@ -50,6 +51,7 @@ export async function* download(esxi: Esxi, file: DatastorePath, sizeBytes: numb
       for await (const chunk of response as AsyncIterable<Buffer>) {
         offset += chunk.length
         if (offset > sizeBytes) throw new ThrownFailure(changedSize(file))
+
         attempt = 0
         yield chunk
       }
@@ -60,8 +62,10 @@ export async function* download(esxi: Esxi, file: DatastorePath, sizeBytes: numb
     }
 
     if (offset === sizeBytes) return
+
     const pauseMs = RETRY_PAUSES_MS[attempt++]
     if (broken.kind !== 'unreachable' || pauseMs === undefined) throw new ThrownFailure(broken)
+
     await session.clock.sleep(pauseMs, signal)
   }
 }
@@ -79,6 +83,7 @@ function openAt(
     // be appended to the partial download.
     const isResumed = response.statusCode === 206 && range?.startsWith(`bytes ${offset}-`) === true
     if ((offset === 0 || isResumed) && Number(length) === sizeBytes - offset) return ok(response)
+
     response.destroy()
     if (offset === 0 || isResumed) return err(changedSize(file))
     return fail(
@@ -121,6 +126,7 @@ function request(
       // If the login expires during an upload, fail instead of retrying, because part of the stream has already been
       // consumed.
       if (!isFirst && options.body !== undefined) return fail('unreachable', `cannot ${action}: the login expired`)
+
       isFirst = false
       const response = yield* session.request({...options, path, headers: {...options.headers, Cookie: cookie}}, signal)
       const checked = checkStatus(response.statusCode ?? 0, action, options.method)

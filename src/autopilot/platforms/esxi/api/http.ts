@@ -42,6 +42,7 @@ export function send(
       const all = {Host: server.address, Connection: 'close', ...length, ...headers}
       return transmit(http.request({method, path, headers: all, createConnection: () => socket}), body)
     }
+
     return ResultAsync.fromPromise(exchange(), (error) => {
       socket.destroy()
       return error instanceof ThrownFailure ? error.failure : brokenConnection(server, error, signal)
@@ -73,11 +74,13 @@ export function readBody(
       if (bytes > maxBytes) {
         throw new ThrownFailure(failure('protocol-error', `${server.address} sent more than ${maxBytes} bytes`))
       }
+
       chunks.push(chunk)
     }
 
     return Buffer.concat(chunks)
   }
+
   return ResultAsync.fromPromise(read(), (error) =>
     error instanceof ThrownFailure ? error.failure : brokenConnection(server, error, signal),
   )
@@ -107,12 +110,14 @@ function connect(server: Server, trust: Trust, signal: AbortSignal | undefined):
     socket.once('close', () => signal?.removeEventListener('abort', interrupt))
     return socket as TLSSocket
   }
+
   return ResultAsync.fromPromise(open(), (error) => {
     signal?.removeEventListener('abort', interrupt)
     if (signal?.aborted === true) return failure('interrupted', 'interrupted')
     if (!(error instanceof UntrustedCertificate)) {
       return failure('unreachable', `cannot reach ${address}: ${reasonOf(error)}`)
     }
+
     const kind = fingerprint === undefined ? 'certificate-untrusted' : 'certificate-changed'
     return failure(kind, `cannot connect to ${address}: ${error.message}`, {
       hint: 'Compare the fingerprint with the one on the console of the host, and then change esxi_hosts',
@@ -133,6 +138,7 @@ async function transmit(request: ClientRequest, body: HttpRequest['body']): Prom
     state.isSettled = true
     state.wake()
   }
+
   response.then(settle, settle)
   if (typeof body !== 'object') {
     request.end(body)
@@ -141,6 +147,7 @@ async function transmit(request: ClientRequest, body: HttpRequest['body']): Prom
 
   for await (const chunk of body) {
     if (state.isSettled) return response
+
     await new Promise<void>((resolve) => {
       state.wake = resolve
       request.write(chunk, () => resolve())

@@ -95,9 +95,11 @@ export class Session {
       for (let attempt = 0; ; attempt++) {
         const response = yield* send(host, request, signal)
         if (response.statusCode !== 503) return ok(response)
+
         response.destroy()
         const pauseMs = pauses[attempt]
         if (pauseMs === undefined) return fail('unreachable', `${host.name} is too busy to answer (HTTP 503)`)
+
         await clock.sleep(pauseMs, signal)
       }
     })
@@ -171,6 +173,7 @@ export class Session {
         if (!isFault(login.error, 'InvalidLogin')) {
           return err({...login.error, message: redact(login.error.message, [password.reveal()])})
         }
+
         const failed = failure('authentication', `cannot ${action}: wrong user or password, or the account is locked`, {
           hint: `Check the user and the password of ${name} in esxi_hosts`,
         })

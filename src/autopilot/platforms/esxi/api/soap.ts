@@ -73,6 +73,7 @@ function encode({$type: _, ...parameters}: Parameters): string {
     [values ?? []].flat().map((value) => {
       if (value instanceof Ref) return `<${name} type="${escape(value.type)}">${escape(value.id)}</${name}>`
       if (typeof value !== 'object') return `<${name}>${escape(String(value))}</${name}>`
+
       const type = typeof value['$type'] === 'string' ? ` xsi:type="${value['$type']}"` : ''
       return `<${name}${type}>${encode(value)}</${name}>`
     }),
@@ -123,6 +124,7 @@ export function faultFailure(action: string, fault: string, message: string | un
       details,
     })
   }
+
   const reason = (message || fault).slice(0, MAX_MESSAGE_LENGTH)
   return failure(KINDS.get(fault) ?? 'task-failed', `cannot ${action}: ${reason}`, {details})
 }

@@ -60,6 +60,7 @@ function vmOf(object: ObjectProperties): Vm | undefined {
   const uuid = text('config.uuid')?.toLowerCase()
   const vmx = parsePath(text('config.files.vmPathName'))
   if (text('runtime.connectionState') !== 'connected' || uuid === undefined || vmx === undefined) return undefined
+
   const power = text('runtime.powerState') ?? ''
   return {
     ref: object.ref,
@@ -87,6 +88,7 @@ export function selectVm({vms}: Inventory, {host, uuid, vm}: EsxiVmSettings): Re
   const named = candidates.filter(({name}) => name === vm)
   if (candidates.length <= 1) return ok(candidates[0])
   if (named.length === 1) return ok(named[0])
+
   const list = candidates.map((other) => `${formatPath(other.vmx)} (uuid ${other.uuid})`).join(', ')
   return fail('ambiguous-name', `${host.name} has several VMs that match ${vm}: ${list}`, {
     hint:
@@ -103,13 +105,16 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): ResultAsync<Vm, Fa
     const inventory = yield* listVms(esxi)
     const vm = yield* selectVm(inventory, settings)
     if (vm !== undefined) return ok(vm)
+
     const namesake = inventory.vms.find((other) => other.name === name)
     if (namesake !== undefined) {
       return fail('not-found', `${name} on ${esxi.name} is not the VM with the uuid ${uuid}`, {
         hint: `If you recreated the VM, update its service in the config file with uuid: ${namesake.uuid}`,
       })
     }
+
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
+
     const invalid = inventory.invalid.join(', ')
     const message = `the state of ${name} is unknown; it may be one of the invalid (unreadable) VMs on ${esxi.name}: ${invalid}`
     return fail('not-found', message, {
@@ -143,6 +148,7 @@ export function shutDown(esxi: Esxi, vm: Vm): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const {hasTools, isRunning, name, ref} = yield* refresh(esxi, vm)
     if (!isRunning) return ok(undefined)
+
     const asked = await esxi.call({action: `shut down ${name}`, method: 'ShutdownGuest', target: ref})
     if (asked.isOk()) return awaitPower(esxi, vm, 'poweredOff')
     return err(hasTools ? asked.error : {hint: NO_TOOLS_HINT, ...asked.error})
@@ -189,6 +195,7 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): ResultAs
     if (created === undefined) {
       return fail('protocol-error', `${esxi.name} did not return the ID of the newly registered VM`)
     }
+
     const vm = await refresh(esxi, {name, ref: created.ref})
     if (vm.isErr() && vm.error.kind === 'not-found') {
       ignoreFailure(
@@ -196,6 +203,7 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): ResultAs
         'at most an invalid inventory entry remains, and the registration fails anyway',
       )
     }
+
     return vm
   })
 }

@@ -61,6 +61,7 @@ export function capture<T>(context: Context, run: string, use: Use<T>): ResultAs
     const frozen = wasHealthy && !esxi.signal?.aborted ? await checkThawed(context) : undefined
     const cleanupFailure = started.isErr() ? started.error : frozen
     if (captured.isErr()) return err(withRestartFailure(captured.error, vm, cleanupFailure))
+
     const left = removed.match(
       (warnings) => warnings,
       ({message}) => [`the snapshot of this backup may still exist; the next backup will remove it: ${message}`],
@@ -131,6 +132,7 @@ function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthro
       hint: 'Shut the VM down, and run the backup again. Monitoring works either way',
     })
   }
+
   if (!isRunning || !hasPciPassthrough || failed.kind !== 'task-failed') return failed
   return {...failed, hint: `ESXi cannot snapshot a running VM that has a PCI device. ${PASSTHROUGH_HINT}`}
 }
@@ -181,6 +183,7 @@ async function checkThawed(context: Context): Promise<Failure | undefined> {
     problem = await findProblem(context)
     return problem === undefined ? true : undefined
   }
+
   const deadline = awakeTime(timing) + THAW_MS
   await until<boolean>(check, {clock: timing, deadline, late: () => false, pauseMs: THAW_PAUSE_MS, signal})
   return problem === undefined

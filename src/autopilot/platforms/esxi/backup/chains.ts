@@ -31,6 +31,7 @@ export function readChain(
     while (file !== undefined && chain.length < MAX_LAYERS) {
       const parsed = parseDescriptor((yield* readFile(esxi, file, MAX_DESCRIPTOR_BYTES)).toString())
       if (parsed.isErr()) return refuse('not-supported', `${formatPath(file)}: ${parsed.error}`)
+
       const descriptor = parsed.value
       const {capacityBytes, cid, dataFile, parentFile, type} = descriptor
       const expected = chain[0]?.descriptor.parentCid ?? cid
@@ -40,12 +41,15 @@ export function readChain(
           `${formatPath(file)} was changed after its snapshot was taken, so the disk may be inconsistent`,
         )
       }
+
       const source = resolvePath(dataFile, file, datastores)
       if (source === undefined) return refuse('not-supported', `the disk file ${dataFile} is not on a datastore`)
+
       const sizeBytes = yield* fileSize(esxi, source)
       if (type === 'VMFS' && sizeBytes < capacityBytes) {
         return refuse('conflict', `the disk file ${formatPath(source)} has only ${sizeBytes} of ${capacityBytes} bytes`)
       }
+
       chain.unshift({descriptor, source, sizeBytes})
       if (parentFile === undefined) {
         const layers = chain.map((layer, index) => ({

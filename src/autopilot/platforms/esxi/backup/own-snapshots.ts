@@ -77,6 +77,7 @@ export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Result
         `the disks of ${vm.name} need consolidation. In the Host Client, choose Snapshots > Consolidate disks`,
       )
     }
+
     return ok(warnings)
   })
 }

@@ -36,6 +36,7 @@ export function readConfiguration(
     const name = toText(vmx.get('nvram') ?? 'nvram')
     const file = resolvePath(name, vm.vmx, datastores)
     if (file === undefined) return fail('not-supported', `the NVRAM of ${vm.name} is not on a datastore: ${name}`)
+
     const nvram = yield* readFile(esxi, file, MAX_SMALL_FILE_BYTES).orElse((failed) =>
       failed.kind === 'not-found' ? ok(undefined) : err(failed),
     )
@@ -60,6 +61,7 @@ export function readDisks(
         hint: 'If the VM was being reconfigured, run the backup again',
       })
     }
+
     const chains: SavedDisk<HostLayer>[] = []
     for (const disk of disks) if (disk.leftOut === undefined) chains.push(yield* readChain(esxi, disk, datastores))
     return ok(chains)
@@ -109,6 +111,7 @@ export function archiveStream(
           yield* archive()
         } catch (error) {
           if (error instanceof ThrownFailure) thrown = error
+
           throw error
         }
       }

@@ -87,9 +87,12 @@ export async function* writeArchive<L extends Layer>(saved: SavedVm<L>, read: (l
   yield encodeFile(MANIFEST, Buffer.from(`${JSON.stringify(manifest, undefined, 2)}\n`))
   yield encodeFile(VMX_FILE, vmx.toBuffer())
   if (nvram !== undefined) yield encodeFile(NVRAM_FILE, nvram)
+
   const layers = saved.disks.flatMap((disk) => disk.layers)
   for (const {descriptor, name} of layers) yield encodeFile(name, formatDescriptor(descriptor))
+
   for (const layer of layers) yield* encodeWindows(layer.descriptor.dataFile, layer.sizeBytes, read(layer))
+
   yield ARCHIVE_END
 }
 
@@ -116,6 +119,7 @@ export function readArchive<T>(
       if (size > maxBytes) throw new Error(`${name} is too large to read`)
       return value
     }
+
     async function* readLayer({descriptor, sizeBytes}: Layer): Pieces {
       try {
         yield* decodeWindows(descriptor.dataFile, sizeBytes, next)
@@ -127,6 +131,7 @@ export function readArchive<T>(
     const saved = await ResultAsync.fromPromise(readSavedVm(next), malformed)
     const used = await saved.asyncAndThen((vm) => use(vm, readLayer))
     if (used.isErr()) return used
+
     const end = await ResultAsync.fromPromise(entries.next(), malformed)
     return end.andThen(({done}) =>
       done === true ? used : err(malformed(new Error('the archive has unknown files that its manifest does not list'))),
@@ -135,6 +140,7 @@ export function readArchive<T>(
 
   const read = async (): Promise<Result<T, Failure>> => {
     if (stream?.format !== 'tar') return fail('not-supported', 'this is not a backup of an ESXi VM')
+
     const state: {consumed?: Result<T, Failure>} = {}
     const delivered = await stream.read(async (chunks) => {
       state.consumed = await consume(chunks)
@@ -142,11 +148,13 @@ export function readArchive<T>(
     })
     const {consumed = fail('check-failed', 'the backup is empty')} = state
     if (delivered.isOk()) return consumed
+
     // Report the read failure first. If the stored backup is unreadable, the consumer fails too, but only the read
     // failure explains why.
     const isCause = isReplicaAtFault(delivered.error) || delivered.error.kind === 'interrupted'
     return isCause || state.consumed?.isErr() !== true ? err(delivered.error) : consumed
   }
+
   return new ResultAsync(read())
 }
 
@@ -158,6 +166,7 @@ async function readSavedVm(next: NextEntry): Promise<SavedVm> {
 
   const parsed = manifestSchema.safeParse(JSON.parse((await readSmall(MANIFEST)).toString()))
   if (!parsed.success) throw new Error(`${MANIFEST} is invalid, or from a newer version of homelab`)
+
   const {consistency, datastore, hadTools, hasNvram} = parsed.data
   const vmx = Vmx.parse(await readSmall(VMX_FILE))
   const nvram = hasNvram ? await readSmall(NVRAM_FILE) : undefined
@@ -165,6 +174,7 @@ async function readSavedVm(next: NextEntry): Promise<SavedVm> {
   for (const disk of parsed.data.disks) {
     const {layerBytes, slot} = disk
     if (disks.some((other) => other.slot === slot)) throw new Error(`the manifest lists the disk ${slot} twice`)
+
     const layers: Layer[] = []
     for (const [index, sizeBytes] of layerBytes.entries()) {
       const name = descriptorName(slot, index)
@@ -173,6 +183,7 @@ async function readSavedVm(next: NextEntry): Promise<SavedVm> {
       if ((index === 0) !== (descriptor.value.type === 'VMFS')) {
         throw new Error(`the disk file ${name} has the wrong type for its position in the snapshot chain`)
       }
+
       layers.push(layerOf(slot, index, descriptor.value, sizeBytes))
     }
 

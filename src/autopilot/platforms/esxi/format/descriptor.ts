@@ -43,20 +43,25 @@ export function parseDescriptor(text: string): Result<Descriptor, string> {
   }
 
   if (fields.has('encryptionKeys')) return err('the disk is encrypted')
+
   const extents = lines.filter((line) => /^(?:RW|RDONLY|NOACCESS)\s/.test(line))
   if (extents.length !== 1) {
     return err(`the disk has ${extents.length} extents instead of one; split disks are not supported`)
   }
+
   const [, sectors, type = '', dataFile = ''] = /^\w+ +(\d{1,13}) +(\w+) +"([^"]+)"(?: +0)?$/.exec(extents[0]!) ?? []
   if (!isLayerType(type) || dataFile.includes('://')) return err('the disk is not a file on a VMFS or NFS datastore')
+
   const [cid = '', parentCid = ''] = [fields.get('CID'), fields.get('parentCID')]
   if (![cid, parentCid].every((id) => /^[\da-f]{1,8}$/i.test(id))) {
     return err('the disk has no content ID (CID) in its descriptor file')
   }
+
   const parentFile = fields.get('parentFileNameHint')
   if ((type === 'VMFS') !== (parentFile === undefined)) {
     return err('the type of the disk does not match its parent in the snapshot chain')
   }
+
   const database = [...fields].filter(([key, value]) => DISK_DATABASE.test(key) && /^[\w .-]*$/.test(value))
   return ok({type, capacityBytes: Number(sectors) * SECTOR_BYTES, cid, parentCid, dataFile, parentFile, database})
 }

@@ -69,8 +69,10 @@ export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, iden
   })
   const vmx = withFiles(withNetwork(safe, identity.network), disks)
   for (const slot of disks.keys()) if (slot.startsWith('scsi')) vmx.set(`${slot}.deviceType`, 'scsi-hardDisk')
+
   const drives = saved.devices(SLOT).filter((slot) => !disks.has(slot) && isDrive(saved, slot))
   for (const slot of drives) addEmptyDrive(vmx, slot)
+
   setIdentity(vmx, identity)
 
   const unsafe = saved.filter((key, value) => !DERIVED.test(key) && !isSlot(key) && isUnsafe(key, value)).entries()
@@ -104,6 +106,7 @@ export function withHostDevices(
   for (const [key, value] of inherited.entries()) {
     vmx.set(key, /\.filename$/i.test(key) && /\.(?:flp|iso|vmdk)$/i.test(value) ? absolute(value) : value)
   }
+
   const isBack = (name: string): boolean => (inherited.get(name) ?? inherited.get(`${name}.present`)) !== undefined
   return {vmx, dropped: dropped.filter((name) => !isBack(name))}
 }
@@ -122,9 +125,11 @@ function addEmptyDrive(vmx: Vmx, slot: string): void {
 
 function withNetwork(source: Vmx, network: Identity['network']): Vmx {
   if (network === 'original') return source
+
   // Remove the original's instance UUID, so that ESXi assigns a new one to the restored VM.
   const clone = source.filter((key) => key !== 'vc.uuid')
   if (network === 'none') return clone.filter((key) => !key.startsWith('ethernet'))
+
   const vmx = clone.filter(
     (key) => !/^ethernet\d+\.(?:address|generatedaddress\w*|dvs\.(?:portid|connectionid))$/.test(key),
   )
@@ -142,6 +147,7 @@ function setIdentity(vmx: Vmx, {name, uuid}: Identity): void {
   // VM?".
   vmx.set('uuid.action', 'keep')
   if (uuid === undefined) return
+
   const bytes = uuid.replaceAll('-', '').match(/../g) ?? []
   vmx.set('uuid.bios', `${bytes.slice(0, 8).join(' ')}-${bytes.slice(8).join(' ')}`)
 }

@@ -70,6 +70,7 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
   for (let offset = 0; offset < window.length; offset += BLOCK_BYTES) {
     const length = Math.min(BLOCK_BYTES, window.length - offset)
     if (window.compare(ZEROS, 0, length, offset, offset + length) === 0) continue
+
     const last = extents.at(-1)
     if (last !== undefined && last[0] + last[1] === offset) last[1] += length
     else extents.push([offset, length])
@@ -95,6 +96,7 @@ export async function* decodeWindows(name: string, sizeBytes: number, next: Next
     const size = Math.min(WINDOW_BYTES, sizeBytes - start)
     const {entry, take} = await next(windowName(name, start), size)
     if (entry.size !== size) throw new Error(`${name} is incomplete`)
+
     for (const [position, length] of extentsOf(entry)) {
       let offset = start + position
       for await (const bytes of take(length)) {

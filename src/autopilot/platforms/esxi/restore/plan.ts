@@ -44,6 +44,7 @@ export function goalOf(
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
     }
+
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
     // If the config file has no UUID for the VM, the autopilot finds it by name. A clone must not get that name, or it
     // would be mistaken for the original.
@@ -53,6 +54,7 @@ export function goalOf(
         hint: 'Choose another name with --as',
       })
     }
+
     return ok({name, isClone})
   })
 }
@@ -81,6 +83,7 @@ export function planRestore(context: Context, request: RestoreRequest): ResultAs
     if (isResumed && goal.isErr() && goal.error.kind === 'already-exists') {
       return ok({preview, text: `would complete the restore of ${id}`, warnings: []})
     }
+
     const {isClone, name, original} = yield* goal
     const described = {...preview, host: esxi.name, name, inPlace: original !== undefined}
     if (original === undefined) {

@@ -71,6 +71,7 @@ function restoreToHost(
     const registered = vmx && vmAt(inventory, vmx)
     if (registered !== undefined) {
       if (before?.wasRunning === true) yield* powerOn(esxi, registered).mapErr(asComplete)
+
       const notes = before === undefined ? [] : yield* replacedVmNotes(context, registered, undefined, [])
       return ok({vm: registered, notes, warnings: []})
     }
@@ -92,6 +93,7 @@ function restoreToHost(
     let warnings: readonly string[] = []
     if (vmx === undefined) {
       if (staged !== undefined) yield* deleteUpload(esxi, staged)
+
       const {timing} = autopilot
       const folder = `${service.name}-${newRunId(timing.now(), () => timing.random())}`
       onProgress({staged: folder})
@@ -107,11 +109,13 @@ function restoreToHost(
     const swap = swapOf(folderOf(vmx).path, original)
     const formerDisks = original === undefined ? [] : (yield* readHardware(esxi, original.ref)).disks
     if (original !== undefined) onProgress({before: {wasRunning: swap.wasRunning, tasks: []}})
+
     const wasUnregistered = original === undefined && before !== undefined
     const vm = yield* swapVms(esxi, swap, vmx, goal.name).mapErr((failed) =>
       wasUnregistered && !isOutcomeUnknown(failed) ? withoutOriginal(failed) : failed,
     )
     if (swap.wasRunning) yield* powerOn(esxi, vm).mapErr(asComplete)
+
     const isReplacement = original !== undefined || wasUnregistered
     return ok({vm, notes: isReplacement ? yield* replacedVmNotes(context, vm, original, formerDisks) : [], warnings})
   })
@@ -190,6 +194,7 @@ function replacedVmNotes(
     if (original === undefined) {
       notes.push('if you added a disk after the backup, its data is only in the files of the replaced VM')
     }
+
     for (const {file, leftOut, slot} of disks) {
       if (file !== undefined && leftOut !== undefined) {
         notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot} to the restored VM`)

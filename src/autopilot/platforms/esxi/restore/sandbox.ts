@@ -61,6 +61,7 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
               context.autopilot.installation,
             )
           }
+
           return registered.map(() => guest)
         })
       return esxi.session.transfer(() => inSession(context, create))
@@ -132,6 +133,7 @@ function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): ResultAsync<strin
   return esxi.waitFor(expectsTools ? BOOT_MS : RUN_MS, late, poll).orElse((failed) => {
     if (failed.kind !== 'timeout') return err(failed)
     if (expectsTools) return fail('check-failed', late)
+
     // A test VM that merely stays powered on has not passed, because a VM without an operating system stays on too.
     const message = `the VM was restored and ran for ${RUN_MS / 60_000} minutes, but showed no sign that it has booted`
     return err(notTestable(failure('check-failed', message, {hint: 'Install VMware Tools in the VM'})))

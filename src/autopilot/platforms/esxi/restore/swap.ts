@@ -68,6 +68,7 @@ export function abandon(esxi: Esxi, swap: Swap, cause: Failure): ResultAsync<nev
     const message = original === undefined ? cause.message : `${cause.message}; ${original.name} is unchanged`
     return err({...hint, ...cause, message, isPartial: false})
   }
+
   return new ResultAsync(undo())
 }
 

@@ -36,6 +36,7 @@ export function restoreToFolder(
     const tops = new Map(saved.disks.map(({layers, slot}) => [slot, layers.at(-1)!.name]))
     const {dropped, vmx} = restoredVmx(saved.vmx, tops, {name, network: 'original'})
     if (saved.nvram !== undefined) yield* write(NVRAM_FILE, saved.nvram)
+
     yield* write(VMX_FILE, vmx.toBuffer())
     return ok({saved, dropped})
   })
@@ -57,6 +58,7 @@ function writeSparse(file: string, pieces: Pieces, sizeBytes: number): ResultAsy
       return ok()
     } catch (error) {
       if (error instanceof ThrownFailure) return err(error.failure)
+
       throw error
     } finally {
       await handle.close()

@@ -70,8 +70,10 @@ export function uploadVm(context: Context, order: UploadRequest): ResultAsync<Up
     }
 
     for (const folder of foldersOf(saved, placement)) yield* deleteFolder(esxi, childOf(folder, CHAINS))
+
     const {dropped, vmx} = order.configure(saved, files, datastores)
     if (saved.nvram !== undefined) yield* uploadSmall(esxi, childOf(home, NVRAM_FILE), saved.nvram)
+
     yield* uploadSmall(esxi, childOf(home, VMX_FILE), vmx.toBuffer())
     return ok({vmx: childOf(home, VMX_FILE), saved, dropped})
   })
@@ -90,6 +92,7 @@ function withLeftover(failed: Failure, folder: string): Failure {
   if (!isOutcomeUnknown(failed)) {
     return {...failed, message: `${failed.message}. The folder ${folder} may still be on the host`}
   }
+
   const hint = `Run the same command again, which also deletes the incomplete folder ${folder}`
   return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
 }
@@ -100,6 +103,7 @@ export function deleteUpload(esxi: Esxi, folder: string): ResultAsync<void, Fail
     for (const found of yield* findInDatastoreRoots(esxi, folder)) {
       if (found.path === folder) yield* deleteFolder(esxi, found)
     }
+
     return ok()
   })
 }
@@ -121,6 +125,7 @@ function uploadChains(
       yield* checkSpace(saved, placement, datastores, data.backup.sizeBytes)
       for (const parent of foldersOf(saved, placement)) {
         if (finished.has(parent.datastore)) continue
+
         yield* makeFolder(esxi, parent)
         yield* makeFolder(esxi, childOf(parent, CHAINS))
         finished.add(parent.datastore)
@@ -172,6 +177,7 @@ function retried<T>({session, signal}: Esxi, attempt: () => ResultAsync<T, Failu
     for (const pauseMs of RETRY_PAUSES_MS) {
       const result = await attempt()
       if (result.isOk() || result.error.kind !== 'unreachable' || isReplicaAtFault(result.error)) return result
+
       await session.clock.sleep(pauseMs, signal)
     }
 
@@ -198,6 +204,7 @@ function chooseDatastores(
       hint: `Set restore_datastore to one of its datastores: ${names.join(', ') || 'none'}`,
     })
   }
+
   const folderFor = (datastore: string): DatastorePath => ({
     datastore: chosen === undefined && names.includes(datastore) ? datastore : fallback,
     path: folder,

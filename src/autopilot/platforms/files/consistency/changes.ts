@@ -56,6 +56,7 @@ export function movedFolders(before: Listing, after: Listing, isWatched: (path: 
 
 function isModified(before: ListedFile, after: ListedFile): boolean {
   if (before.fingerprint === after.fingerprint) return false
+
   const state = stateOf(after)
   const earlier = stateOf(before)
   if (state.isDirectory || earlier.isDirectory) return state.isDirectory !== earlier.isDirectory
@@ -63,6 +64,7 @@ function isModified(before: ListedFile, after: ListedFile): boolean {
   if (state.inode !== earlier.inode) {
     return state.changedAt !== earlier.changedAt || after.sizeBytes !== before.sizeBytes
   }
+
   return !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
 }
 
@@ -80,6 +82,7 @@ export function recentPaths(files: readonly ListedFile[]): ByteString[] {
   let bytes = 0
   for (const {file} of newestFirst.slice(0, RECENT_FILES)) {
     if (bytes + file.sizeBytes > RECENT_BYTES) continue
+
     bytes += file.sizeBytes
     paths.push(file.path)
   }

@@ -142,6 +142,7 @@ class ConsistentReader {
 
       const after = await this.#listWatched()
       if (after.isErr()) return after.error.kind === 'unreachable' ? err(after.error) : unchecked(value, after.error)
+
       const changed = this.#recordChanges(instant?.listing ?? before, after.value)
       const missed = instant === undefined ? changed : changed.filter((path) => isReadLive(path, instant))
       const moved = movedFolders(instant?.listing ?? before, after.value, this.#isWatched).filter(
@@ -192,6 +193,7 @@ class ConsistentReader {
     const {programs, selection} = this.files
     const paths = selection.paths.filter((path) => !isMedia(path))
     if (paths.length === 0) return okAsync(new Map())
+
     const exclude = [...selection.exclude, ...MEDIA_PATTERNS]
     // The upload reports unreadable files.
     return this.#list(programs, {...selection, paths, exclude, staged: undefined, onUnreadable() {}})
@@ -224,6 +226,7 @@ class ConsistentReader {
     const freeBytes = Number(yield* host.run(FREE_BYTES, {args: [folder]}))
     let budget = Math.min(MAX_COPY_BYTES, freeBytes / 2 - RECENT_BYTES)
     if (budget <= 0) return fail('no-capacity', '/var/tmp has no space for a copy')
+
     // Take the smallest files first, so that one large download does not leave a store beside it unprotected.
     const changing = compact([...this.#changing].map((path) => before.get(path)))
     for (const {path, sizeBytes} of changing.sort((a, b) => a.sizeBytes - b.sizeBytes)) {
@@ -237,11 +240,13 @@ class ConsistentReader {
       for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++) {
         instant = yield* this.#copy(instant.listing, programs)
       }
+
       return ok(instant)
     }
 
     const healthy = interruption.kind === 'containers' ? yield* host.run(HEALTHY) : ''
     for (const id of interruption.targets) if (healthy.includes(id)) this.#healthy.add(id)
+
     this.files.onPause()
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
@@ -282,6 +287,7 @@ class ConsistentReader {
     const {containers, selection, service} = this.files
     const isAutomatic = service.consistency === undefined
     if (isAutomatic && (containers === undefined || service.autoPause === false)) return okAsync(undefined)
+
     const changing = this.#toCopy()
     const hasChanges = (folder: string) => changing.some((path) => isWithin(path, toBytes(folder)))
     const roots = selection.paths.filter((root) => hasChanges(root))
@@ -320,6 +326,7 @@ function isThisContainer(id: string): boolean {
 function inconsistencyWarnings(paths: readonly ByteString[], obstacle: Failure | undefined): string[] {
   const sorted = [...new Set(paths)].sort()
   if (sorted.length === 0) return []
+
   const names = sorted.slice(0, MAX_NAMED_FILES).map((path) => toText(path))
   const more = sorted.length > names.length ? ` and ${sorted.length - names.length} more` : ''
   const reason = obstacle === undefined ? '' : ` (${obstacle.message})`

@@ -91,9 +91,11 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         const file = now === undefined ? undefined : parseRecord(record, now)
         now ??= Number(record)
         if (file === undefined) continue
+
         const path = storedPath(file.path)
         missing.delete(path)
         if (!tops.some((top) => isWithin(path, top))) isForeign = true
+
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
@@ -193,6 +195,7 @@ export function runScript(
     const script = withAllMessages(input === undefined ? startWithoutInput(program, programs) : programs.start(program))
     const {stdin, stdout} = script.process
     if (input !== undefined) stdin.end(input)
+
     // Node discards the unread output of a program that exits, unless there is a listener.
     stdout.on('readable', () => {})
     async function* output(): Chunks {
@@ -213,6 +216,7 @@ export function runScript(
         `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
       )
     }
+
     const warnings = isCutOff ? ok([]) : tarWarnings(program, ended, reading)
     if (warnings.isErr()) return err(warnings.error)
     if (consumed.isErr()) return fail('not-supported', consumed.error)

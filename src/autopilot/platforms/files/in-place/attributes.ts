@@ -29,6 +29,7 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
   function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
     const wanted = tree.get(path)
     if (wanted?.mode === undefined || wanted.type !== type) return
+
     const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
     // If the owner must be changed, set the mode again too, because chown clears the setuid bit.
     const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
@@ -65,6 +66,7 @@ export function setExtendedAttributes(
   paths: readonly ByteString[],
 ): ResultAsync<string[], Failure> {
   if (paths.length === 0) return okAsync([])
+
   async function* placeholders(): Chunks {
     for (const [index, path] of paths.entries()) {
       const {extended, mode, type} = tree.get(path)!
@@ -86,6 +88,7 @@ export function setExtendedAttributes(
       yield* unpack(placeholders(), unpackingProgram(folder, site.host), site)
       const failed = yield* queryScript(site, 'set extended attributes', [ENTER, ...commands])
       if (failed.length === 0) return ok([])
+
       const files = `${counted(failed.length, 'unchanged file')}, such as ${toText(failed[0]!)}`
       return ok([`cannot set the ACLs and extended attributes of ${files}`])
     }),

@@ -56,12 +56,14 @@ export function compare(
     if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode)) {
       return false
     }
+
     return hasSameLinks(wanted, file)
   }
 
   return safeTry(async function* () {
     const found = yield* survey(site, tree, matches, onFile)
     if (readsContents) yield* compareContents(site, tree)
+
     replaceDatabases(tree, found.extras)
     replaceLinkGroups(tree)
 
@@ -96,11 +98,13 @@ function compareContents(site: RestoreSite, tree: Tree): ResultAsync<void, Failu
   const candidates: ByteString[] = []
   for (const [path, wanted] of tree) {
     if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0) continue
+
     wanted.state = 'different'
     candidates.push(path)
   }
 
   if (candidates.length === 0) return okAsync()
+
   function* input(): Generator<ByteString> {
     for (const path of candidates) yield `${path}\0`
   }
@@ -122,6 +126,7 @@ function compareContents(site: RestoreSite, tree: Tree): ResultAsync<void, Failu
 function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   const journals = [...extras]
   for (const [path, {state}] of tree) if (state === 'different') journals.push(path)
+
   for (const journal of journals) {
     const database = tree.get(databaseOf(journal) ?? '')
     if (database?.type === 'file' && database.state === 'same') database.state = 'different'
@@ -137,6 +142,7 @@ function replaceLinkGroups(tree: Tree): void {
   for (const {linkGroup, state} of tree.values()) {
     if (linkGroup !== undefined && state !== 'same') changed.add(linkGroup)
   }
+
   for (const wanted of tree.values()) {
     if (wanted.state === 'same' && changed.has(wanted.linkGroup)) wanted.state = 'different'
   }

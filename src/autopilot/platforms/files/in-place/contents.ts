@@ -88,6 +88,7 @@ export function withHostFolder<T>(
   const action = `create a folder in ${TEMPORARY}`
   return queryScript(host, action, [`name=${quote(name)}`, CREATE_FOLDER, 'true']).andThen(([folder = '']) => {
     if (!folder.startsWith(`${TEMPORARY}/${name}-`)) return err(sinkFailure(new Error(`cannot ${action}`)))
+
     const lasting = {...host, programs: host.programs.uninterruptible()}
     return withCleanup(use(folder), async () => runScript(lasting, 'clean up', [`rm -rf ${quote(folder)}`]))
   })
@@ -116,6 +117,7 @@ export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
   const storedBytes = extentsOf(entry).reduce((sum, [, length]) => sum + length, 0)
   yield encodeHeader(entry)
   if (storedBytes === 0) return
+
   yield* take(storedBytes)
   yield padding(storedBytes)
 }
@@ -159,6 +161,7 @@ export function readContents(
     for await (const {entry, take} of readEntries(bytes)) {
       await add(entry, take)
       if (entry.type !== 'file' || !entry.path.startsWith(`${METADATA_FOLDER}/`) || !isPlainPath(entry.path)) continue
+
       const file = privateFile(rebase(entry.path, METADATA_FOLDER, '/'), entry.size)
       yield* encodeEntry(entry.extents === undefined ? file : {...file, extents: entry.extents}, take)
     }

@@ -28,6 +28,7 @@ export function occupiedGitDirectories(tree: Tree, extras: readonly ByteString[]
   const folders = heads.map((path) => parentOf(path)).filter((path) => tree.get(`${path}/refs`)?.type === 'directory')
   const directories = new Set(outermost(folders))
   if (directories.size === 0) return directories
+
   const existing = [...tree].filter(([, {state, type}]) => state !== 'missing' && type !== 'directory')
   const paths = [...extras, ...existing.map(([path]) => path)]
   return new Set(compact(paths.map((path) => innermost(path, directories))))
@@ -51,6 +52,7 @@ export function checkOutsideGit(
 ): ResultAsync<void, Failure> {
   const root = innermost(chosen, roots)
   if (root === undefined || root === chosen) return okAsync()
+
   const parents = [...upwardsFrom(parentOf(chosen))].filter((path) => isWithin(path, root))
   const commands = parents.map((path) => `is_git ${quote(toBytes(rebase(path, root, roots.get(root)!)))}`)
   const host = {host: service.host, programs}

@@ -50,11 +50,13 @@ export function runCommand(
       for await (const record of splitRecords(stdout as Chunks, separator)) onRecord(record)
     })()
     if (read.isErr()) running.stop()
+
     const [ended] = await Promise.all([running.ended, written])
     const failed = failureOfProgram({...program, command: words[0]!}, ended, accepted)
     if (failed?.kind === 'task-failed') {
       return err({...failed, message: `cannot ${action}: ${failed.message.replace(/^.*? exit code \d+: /, '')}`})
     }
+
     if (failed !== undefined) return err(failed)
     return read.isOk() ? ok() : fail('task-failed', `cannot ${action}: ${(read.error as Error).message}`)
   }
@@ -108,6 +110,7 @@ export function withOpenDirectory(
     for await (const pid of splitRecords(process.stdout as Chunks, '\0')) {
       if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`)
     }
+
     const failed = failureOfProgram(program, await ended)
     return failed === undefined ? fail('task-failed', 'cannot open a folder for the restore') : err(failed)
   }
@@ -123,6 +126,7 @@ function* batches(texts: Iterable<ByteString>): Generator<Buffer> {
   for (const text of texts) {
     batch += text
     if (batch.length < BATCH_BYTES) continue
+
     yield Buffer.from(batch, 'latin1')
     batch = ''
   }

@@ -115,6 +115,7 @@ export class Journal {
   add(attempt: Attempt): ResultAsync<void, Failure> {
     return tryFiles('record the restore', () => {
       if (this.#folder === undefined) throw new Error('the autopilot has no state folder')
+
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       const number = Number.parseInt(path.basename(this.#files().at(-1) ?? '0'), 10) + 1
       const temporary = path.join(this.#folder, 'next.tmp')
@@ -128,6 +129,7 @@ export class Journal {
     return tryFiles('record the restore', () => {
       const last = this.#files().at(-1)
       if (last !== undefined) fs.renameSync(last, last.replace(/open\.json$/, 'done.json'))
+
       const files = this.#files()
       const expired = files.filter((file) => isDone(file)).at(-KEPT_RESTORES - 1) ?? ''
       for (const file of files) if (file <= expired) fs.rmSync(file)
@@ -147,6 +149,7 @@ export class Journal {
   #files(): string[] {
     const folder = this.#folder
     if (folder === undefined || !fs.existsSync(folder)) return []
+
     const names = fs.readdirSync(folder).filter((name) => FILE_NAME.test(name))
     return names.sort().map((name) => path.join(folder, name))
   }

@@ -20,6 +20,7 @@ export function treeOfList(files: readonly FileEntry[]): Tree {
   const tree: Tree = new Map()
   for (const {modifiedAt, path, sizeBytes, type} of files) {
     if (!isPlainPath(path) || isWithin(path, METADATA_FOLDER) || isGarbled(path)) continue
+
     const wanted: DesiredFile = {
       type: type === 'link' ? 'file' : type,
       state: 'missing',
@@ -34,6 +35,7 @@ export function treeOfList(files: readonly FileEntry[]): Tree {
 
 export function hasSizeAndTime({mtime, size}: DesiredFile, file: LiveFile): boolean {
   if (file.type !== 'file') return true
+
   const hasTime = mtime === undefined || Math.abs(Number(mtime) - Number(file.mtime)) < 1
   return hasTime && (size ?? file.size) === file.size
 }

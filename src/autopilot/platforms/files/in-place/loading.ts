@@ -34,6 +34,7 @@ export function planLoading(
   {id, placement, site}: {readonly id: string; readonly placement: Placement; readonly site: RestoreSite},
 ): ResultAsync<Loading, Failure> {
   if (databases === undefined || site.dataDirectories.length === 0) return okAsync(NO_LOADING)
+
   const prefix = `${LOADING_FOLDER}-${encodeURIComponent(site.service)}@`
   const name = prefix + id
   return safeTry(async function* () {
@@ -44,6 +45,7 @@ export function planLoading(
     for (const stored of dataDirectories) {
       const directory = placement.pathOf(stored)
       if (directory === undefined) continue
+
       // Ask about a file in the directory, because the directory itself may be a mount point.
       const base = displacementBase(`${directory}/${name}`, site.roots, found)
       bases.add(base)

@@ -63,6 +63,7 @@ export function findMissing(
     const listed = yield* listFiles(autopilot, service, backup, top === '/' ? {} : {paths: [top]})
     const absent = selection.find((chosen) => !listed.some(({path}) => isWithin(path, chosen)))
     if (absent !== undefined) return fail('not-found', `${shortBackupId(backup.id)} does not contain ${absent}`)
+
     const scoped = top === '/' ? request : {...request, part: partOf(top, listed)}
     const gaps = yield* findGaps(context, scoped, treeOfList(listed))
     const servers = yield* missingServers(gaps.site, backup, selection)
@@ -90,6 +91,7 @@ export function restoreMissing(context: Context, request: RestoreRequest): Resul
   return safeTry(async function* () {
     const {missing, part} = yield* findMissing(context, request)
     if (part === undefined) return ok(missing)
+
     const scoped = part.path === '/' ? request : {...request, part}
     const payload = yield* request.open()
     const {problems, ...totals} = yield* withSource(context, payload, scoped, (source) =>
@@ -113,6 +115,7 @@ export function missingText(
   if (differing > 0) {
     lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
   }
+
   return lines.join('\n')
 }
 
@@ -142,6 +145,7 @@ function fillGaps(
     // Read-only directories were made writable for the move.
     const directories = [...tree].filter(([path, {type}]) => type === 'directory' && restored.has(path))
     if (directories.length > 0) yield* setAttributes(site, new Map(directories), found.isSuperuser)
+
     const problems = [...taken]
       .filter((path) => tree.get(path)!.type === 'directory')
       .map((path) => `${quotedPath(toText(path))} appeared during the restore. To add its files, run the command again`)
@@ -157,6 +161,7 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const {placement, site, skipped} = yield* siteOf(context, request, read)
     const {pathOf, tree} = placement
     for (const file of tree.values()) delete file.isForced
+
     const found = yield* survey(site, tree, hasSizeAndTime)
 
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
@@ -175,9 +180,11 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
       if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
       // A directory with contents comes back only if some of them do.
       if (parents.has(path)) continue
+
       const gitDirectory = innermost(path, gitDirectories)
       if (gitDirectory !== undefined) {
         if (state === 'missing' && type !== 'directory') incompleteGit.add(gitDirectory)
+
         continue
       }
 

@@ -26,6 +26,7 @@ export function withPreview(
   if (files.previewRestore === undefined || part !== undefined) {
     return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
   }
+
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(
@@ -63,6 +64,7 @@ function withChangedFiles(
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const contents = treeOfList(yield* listFiles(autopilot, service, backup, part ? {paths: [part.path]} : {}))
     for (const path of contents.keys()) if (innermost(path, allowed) === undefined) contents.delete(path)
+
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
     const {placement, site} = yield* siteOf(context, request, read)
     const {tree} = placement
@@ -82,9 +84,11 @@ function withChangedFiles(
     if (changed.length > 0) {
       lines.push(`${counted(changed.length, 'changed file')} would be replaced:`, ...nameLines(changed))
     }
+
     if (added.length > 0) {
       lines.push(`${counted(added.length, 'file')} that the backup lacks would be moved aside:`, ...nameLines(added))
     }
+
     if (lines.length === 1) lines.push('no file has been added, or has changed its size or time, since the backup')
     return ok({...plan, preview: {...plan.preview, changedFiles: changed, addedFiles: added}, text: lines.join('\n')})
   }).orElse(({message}) =>

@@ -31,6 +31,7 @@ export interface RestoreEffects {
  */
 export function countDisplaced(host: Host, stores: readonly ByteString[]): ResultAsync<Displaced[], Failure> {
   if (stores.length === 0) return okAsync([])
+
   const count = String.raw`count() {
   [ -z "$(ls -A "$1" 2>/dev/null)" ] || find "$1" '!' -type d -printf . 2>/dev/null | wc -c
   printf '\0'
@@ -63,6 +64,7 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
   for (const {files, folder} of displaced) {
     lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
   }
+
   if (undo !== undefined) lines.push(prose`to undo the restore: ${undo}`)
   return {
     ...(displaced.length > 0 && {displaced}),

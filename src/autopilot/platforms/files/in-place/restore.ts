@@ -95,6 +95,7 @@ function restore(
         yield* checkClosed()
         // Loading can take hours, in which someone may start the server again.
         if (!loadsFirst && loading.folders.length > 0) yield* loading.load().andThen(checkClosed)
+
         const exact = restoreExactly({
           site,
           source,
@@ -106,6 +107,7 @@ function restore(
             const scope = {dataDirectories: site.dataDirectories, exclude, protectedPaths, roots}
             const recorded = await journal.add({...attempt, ...planned, scope, description})
             if (recorded.isErr()) warnings.push(`this restore cannot be undone with --undo: ${recorded.error.message}`)
+
             stores.push(...planned.stores)
             canUndo = recorded.isOk()
             hasChanged = true
@@ -120,6 +122,7 @@ function restore(
       })
 
     if (steps.stopsService) yield* checkRestore({placement, site})
+
     const start = (): ResultAsync<readonly Prose[], Failure> =>
       steps.start().andThrough(() => (steps.stopsService && databases ? databases.waitForServers() : okAsync()))
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
@@ -128,7 +131,9 @@ function restore(
     if (restored.isErr()) {
       warnOnFailure(await loading.discard(), `delete the temporary database folders of ${name}`, autopilot.installation)
     }
+
     if (restored.isErr()) return errWithUndo(restored.error, canUndo && hasChanged, name)
+
     warnOnFailure(await journal.complete(), `mark the restore of ${name} as complete`, autopilot.installation)
     const {value: loaded, warnings: started} = restored.value
     const displaced = yield* countDisplaced(site, stores)

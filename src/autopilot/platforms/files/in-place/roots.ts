@@ -71,6 +71,7 @@ export function planPlacement(contents: Tree, limits: Limits, host: Host): Resul
     for (const [stored, wanted] of contents) {
       const path = pathOf(stored)!
       if (!tree.has(path)) tree.set(path, wanted)
+
       contents.delete(stored)
     }
 
@@ -98,8 +99,10 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   const above: Tree = new Map()
   for (const [path, wanted] of contents) {
     if (wanted.type !== 'directory') continue
+
     const isPassed = parents.has(path) && innermost(path, complete) === undefined
     if (!isPassed && innermost(path, allowed) !== undefined) continue
+
     above.set(path, wanted)
     contents.delete(path)
   }
@@ -123,6 +126,7 @@ function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteStr
     const hasParent = path !== '/' && contents.get(parent)?.type === 'directory'
     if (hasParent && (!allowed.has(path) || nameOf(path) === rebase(path, parent, nameOf(parent) ?? ''))) continue
     if (nameOf(path) === undefined) return err(foreign(toText(path)))
+
     starts.push(path)
   }
 
@@ -145,6 +149,7 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): R
     for (const {between, folder, stored, top: topName} of routes) {
       const [parent = '', isUsable, ...kinds] = records.splice(0, 2 + between.length)
       if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
+
       const top = rebase(topName, parentOf(topName), parent)
       const gap = kinds.findIndex((kind) => kind !== 'directory')
       // If a parent directory of the path no longer exists on the host, restore that directory too.
@@ -154,6 +159,7 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): R
       if (gap >= 0 && fileType !== 'missing') {
         return err(obstacle(stored, `${toText(name)} is now a ${fileType} instead of a folder`))
       }
+
       roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
     }
 
@@ -177,6 +183,7 @@ function journalsOf(root: Root): Root[] {
 function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
   for (const path of tree.keys()) {
     if (roots.has(path)) continue
+
     const parent = parentOf(path)
     const type = tree.get(parent)?.type
     // This loop also visits the entries that it adds, so missing grandparent directories are added too.

@@ -27,6 +27,7 @@ export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): vo
   const folders = new Set([...kept, ...roots.keys()].map((path) => toBytes(path)))
   const skipped = new Set(kept.map((path) => toBytes(path)))
   if (skipped.size === 0) return
+
   for (const path of contents.keys()) if (skipped.has(innermost(path, folders) ?? '')) contents.delete(path)
 }
 
@@ -42,11 +43,14 @@ export function claimDataDirectory(
 ): string | undefined {
   const root = isPlainPath(stored) && !isDisplaced(stored) ? innermost(stored, allowed) : undefined
   if (root === undefined) return undefined
+
   const route = [...upwardsFrom(stored)].filter((path) => isWithin(path, root))
   if (route.some((path) => (contents.get(path)?.type ?? 'directory') !== 'directory')) return undefined
+
   for (const path of [stored, ...[...allowed.keys()].filter((other) => isWithin(other, stored))]) {
     if (!contents.has(path)) contents.set(path, {type: 'directory', state: 'missing'})
   }
+
   claimed.push(stored)
   return toText(rebase(stored, root, allowed.get(root)!))
 }
@@ -80,6 +84,7 @@ export function siteOf(
     if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen))) {
       return fail('not-found', `the backup does not contain ${part.path}`)
     }
+
     const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
     const backedUp: ByteString[] = []

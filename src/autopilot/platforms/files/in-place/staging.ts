@@ -74,11 +74,13 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Res
   for (const [path, {dataBytes = 0, linkGroup, state}] of tree) {
     if (state === 'same' || counted.has(linkGroup)) continue
     if (linkGroup !== undefined) counted.add(linkGroup)
+
     const base = displacementBase(path, site.roots, changes)
     needed.set(base, (needed.get(base) ?? 0) + Math.ceil(dataBytes / BLOCK_BYTES) * BLOCK_BYTES)
   }
 
   if (needed.size === 0) return okAsync()
+
   const commands = [...needed.keys()].map((base) => `space ${quote(base)}`)
   return queryScript(site, 'measure the free space', [SPACE, ...commands]).andThen((records) => {
     const byDevice = new Map<number | undefined, number>()
@@ -89,6 +91,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): Res
       byDevice.set(device, total)
       // Skip the free space check if the filesystem reports no size, as some network filesystems do.
       if (!blocks || total <= freeBytes) continue
+
       const amounts = `the restore needs ${formatSize(total)} in ${toText(base)}, but only ${formatSize(freeBytes)} are free`
       return fail('no-capacity', amounts, {
         hint: `A restore keeps the files that it replaces, so both versions must fit. Free some space, for example in the ${DISPLACED_FOLDER} folders of earlier restores, or restore fewer files with --path`,
@@ -111,6 +114,7 @@ export function stage(
   changes: Changes,
 ): ResultAsync<ReadonlyMap<ByteString, ByteString>, Failure> {
   if (changes.incoming.length === 0) return okAsync(new Map())
+
   const name = stagingName(site)
   const folderOf = (path: ByteString): ByteString =>
     displacedFolderIn(displacementBase(path, site.roots, changes), name)
@@ -142,12 +146,14 @@ export function stage(
       if (entry.type === 'link') {
         const target = pathOf(absoluteName(entry.link!)) ?? ''
         if (!written.has(target)) throw new Error(`${toText(path)} is a hard link to a file that is not restored`)
+
         yield* encodeEntry({...entry, path: entryPath(path), link: `.${entryPath(target)}`}, take)
       } else if (entry.type === wanted.type) {
         yield* encodeEntry({...entry, path: entryPath(path)}, take)
       } else {
         continue
       }
+
       written.add(copyString(path))
     }
 
@@ -162,6 +168,7 @@ export function stage(
     for (const [path, {mode, state, type}] of tree) {
       if (type === 'directory' && mode === undefined && state !== 'same') yield `mkdir -p ${quote(extractedPath(path))}`
     }
+
     for (const path of changes.incoming) {
       const [from, to] = [extractedPath(path), stagedPath(path)]
       if (from !== to) yield `mkdir -p ${quote(parentOf(to))}; mv -T ${quote(from)} ${quote(to)}`
@@ -171,6 +178,7 @@ export function stage(
   const byBase = groupBy(changes.extracted ?? changes.incoming, (path) => displacementBase(path, site.roots, changes))
   function extract(base: ByteString, folder: string): ResultAsync<void, Failure> {
     if (source.snapshot === undefined) return unpack([base], displacedFolderIn(base, name), folder)
+
     // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list is
     // split across several extract commands.
     const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
@@ -190,6 +198,7 @@ export function stage(
     const safe = bases.filter((base) => !exposed.includes(base))
     // Each pass over an archive reads all of it, so the safe bases share one.
     if (source.snapshot === undefined && safe.length > 0) yield* unpack(safe, '/', '/')
+
     for (const base of bases) {
       if (exposed.includes(base)) {
         // The other account could have replaced the folder, so create it again in a store that stays open.

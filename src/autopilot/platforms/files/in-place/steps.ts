@@ -105,6 +105,7 @@ export function whileStopped<T>(
   function explain(failed: Failure): RestoreFailure {
     if (hasChanged()) return {...failed, isPartial: true}
     if (!steps.stopsService) return failed
+
     const stopped = prose`No file was changed, but ${service} is stopped. To start it: ${homelab`autopilot start ${service}`}`
     return {...failed, hint: failed.hint === undefined ? stopped : prose`${failed.hint}\n${stopped}`}
   }

@@ -89,6 +89,7 @@ export function listHost(
   let pending: string | undefined
   return runScript(site, `list the files of ${site.service}`, commands, (record) => {
     if (pending !== undefined) onFile(parseFile(pending, record))
+
     pending = pending === undefined ? record : undefined
   })
 }
@@ -148,13 +149,16 @@ export function survey(
       const {device, path, type} = file
       if (type === 'directory') {
         if ((devices.get(parentOf(path)) ?? device) !== device) boundaries.add(copyString(path))
+
         devices.set(copyString(path), copyString(device))
       }
 
       if (innermost(path, roots) === undefined) return
+
       onFile(file)
       if (type === 'protected' || boundaries.has(path)) addWithParents(path, pinned)
       if (type === 'protected' || (replacedDirectory !== undefined && isWithin(path, replacedDirectory))) return
+
       const wanted = tree.get(path)
       if (wanted === undefined) {
         if (stays(file)) addWithParents(path, staying)
@@ -168,6 +172,7 @@ export function survey(
     }
 
     for (const wanted of tree.values()) wanted.state = 'missing'
+
     yield* listHost(site, visit, parentsToInspect(site.roots))
     const extras = topmost(unwanted.filter((path) => !pinned.has(path) && !staying.has(path)))
     return ok({isSuperuser: user === '0', extras, boundaries, pinned})
@@ -215,6 +220,7 @@ function parentsToInspect(roots: readonly Root[]): ByteString[] {
 function addWithParents(path: ByteString, paths: Set<ByteString>): void {
   for (const folder of upwardsFrom(path)) {
     if (paths.has(folder)) return
+
     paths.add(copyString(folder))
   }
 }

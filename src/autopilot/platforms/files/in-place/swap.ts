@@ -87,6 +87,7 @@ export function createDisplacedFolders(
 ): ResultAsync<ByteString[], Failure> {
   const bases = [...new Set(displaced.map((path) => displacementBase(path, site.roots, found)))]
   if (bases.length === 0) return okAsync([])
+
   const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
   const created = runScript(site, 'create a folder for the files that the restore moves aside', [
     ENTER,
@@ -108,11 +109,13 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
     const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
     if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
+
     const asideOf = (path: ByteString): ByteString =>
       parentOf(displacedPath(path, displacementBase(path, site.roots, found), id))
     for (const [target, group] of groupBy(paths, asideOf)) {
       lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
     }
+
     const arriving = paths.filter((path) => incoming.has(path))
     for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
       const names = group.map((path) => nameOf(path)).join(' ')

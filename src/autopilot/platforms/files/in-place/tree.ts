@@ -84,6 +84,7 @@ export function parentOf(path: ByteString): ByteString {
 /** Yields a path, followed by each of its parent directories up to `/`. */
 export function* upwardsFrom(path: ByteString): Generator<ByteString> {
   for (let current = path; current !== '/'; current = parentOf(current)) yield current
+
   yield '/'
 }
 
@@ -140,6 +141,7 @@ export async function checksumEntry(entry: TarEntry, take: Take): Promise<{conte
   let dataBytes = 0
   for (const [offset, length] of [...extentsOf(entry), [entry.size, 0] as const]) {
     for (; position < offset; position += ZEROS.length) hash.update(ZEROS.subarray(0, offset - position))
+
     for await (const chunk of take(length)) {
       hash.update(chunk)
       // Do not count all-zero chunks. restic restores them as holes in a sparse file, so they need no disk space.

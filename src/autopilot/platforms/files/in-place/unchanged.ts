@@ -20,10 +20,12 @@ export function otherVersionLines({autopilot, service}: Context, request: Restor
     const current = yield* versionIn(autopilot, service, backup, path)
     // Someone who looks for missing files in a folder does not want to replace the whole folder.
     if (current === undefined || (current.isFolder && !inPlace)) return ok([])
+
     const differs = ({fingerprint}: Version): boolean => fingerprint !== current.fingerprint
     const {versions, warnings} = yield* findVersions(autopilot, service, path, differs)
     const other = versions.find(differs)
     if (other === undefined) return ok([...warnings, `found no other version of ${quotedPath(path)}`])
+
     const {id, time} = other.backup
     const details = `${formatTimeWithZone(time)}, ${formatSize(other.sizeBytes)}`
     const command = homelab`autopilot restore ${service.name} --in-place --backup ${id} --path ${path}`

@@ -37,12 +37,14 @@ export function lastRestore(context: Context): ResultAsync<UndoableRestore, Fail
     if (first === undefined || last === undefined) {
       return fail('not-found', `${service.name} has no in-place restore to undo`)
     }
+
     const stores = attempts.flatMap((attempt) => attempt.stores)
     const found = yield* existing(siteOf(context, last), stores)
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined) {
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
     }
+
     // An interrupted restore can take several attempts, and all of them are undone together. Limit the undo to one path
     // only if they all restored just that path.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
@@ -64,6 +66,7 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
     if (first?.id !== id) {
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was undone`]})
     }
+
     const site = siteOf(context, first)
     const stores: ByteString[] = []
     let hasChanged = false
@@ -74,6 +77,7 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
         // still be running, so remove it.
         const host = new Shell(site.programs, site.host, undefined)
         for (const directory of directories) await removeScratchContainer(toText(directory), host)
+
         yield* checkDatabasesClosed(site, directories)
         hasChanged = true
         for (const attempt of attempts.toReversed()) {
@@ -118,6 +122,7 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
   if (attempt === undefined) {
     return okAsync({roots: new Map(), stopsService: false, stop: () => okAsync(), start: () => okAsync([])})
   }
+
   const {description, paths} = attempt
   const site = siteOf(context, attempt)
   async function* archive(): Chunks {
@@ -152,6 +157,7 @@ function revert(recorded: RestoreSite, attempt: Attempt, id: string, stores: Byt
     )
     const incoming = new Map(attempt.displaced.filter(([, to]) => stored.has(to)))
     for (const path of incoming.keys()) tree.get(path)!.isForced = true
+
     const found = yield* survey(site, tree, () => true)
     const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
     const occupied = marked.filter((folder) => [...incoming.keys()].some((path) => isWithin(path, folder)))

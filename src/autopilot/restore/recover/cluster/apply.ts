@@ -55,6 +55,7 @@ export function applyLeniently(
     for (const {kinds} of STAGES) {
       yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
     }
+
     if (toSwitchOn !== undefined) {
       // Enable the firewall only if all of its rules and options were restored. With an incomplete rule set, it could
       // lock the user out.
@@ -104,8 +105,10 @@ class LenientRun {
   async apply(wanted: readonly Desired[]): Promise<Result<void, Failure>> {
     const accepted = await this.accepted(wanted)
     if (accepted.isErr()) return err(accepted.error)
+
     const [first, ...others] = accepted.value
     if (first === undefined) return ok(undefined)
+
     const result = await this.service.plan(accepted.value, this.settings).andThen((plan) => plan.apply(this.options))
     if (result.isOk()) {
       for (const resource of accepted.value) {
@@ -128,6 +131,7 @@ class LenientRun {
     }
 
     if (isOutcomeUnknown(result.error)) return err(result.error)
+
     const reason = message.replace(`${titleOf(first)}: `, '')
     this.note(first, defined({message: `this resource is not restored: ${reason}`, hint}))
     return ok(undefined)
@@ -148,17 +152,21 @@ class LenientRun {
    */
   private async accepted(wanted: readonly Desired[]): Promise<Result<Desired[], Failure>> {
     if (wanted.length === 0) return ok([])
+
     const diff = await this.service.diff(wanted, this.settings)
     if (diff.isErr()) return err(diff.error)
+
     const next: Desired[] = []
     let isStable = true
     for (const report of diff.value.resources) {
       const resource = wanted.find((candidate) => isAbout(report, candidate))
       if (resource === undefined) continue
+
       const [problem] = report.problems ?? []
       if (report.action === 'unknown' && problem !== undefined && isOutcomeUnknown(failureOf(problem))) {
         return err(failureOf(problem))
       }
+
       if (report.action === 'none') {
         this.applied.set(keyOf(resource), report.title)
         continue
@@ -166,6 +174,7 @@ class LenientRun {
 
       const reduced = this.reduced(resource, report)
       if (reduced !== undefined) next.push(reduced)
+
       isStable &&= reduced === resource
     }
 
@@ -196,6 +205,7 @@ class LenientRun {
     }
 
     if (problem === undefined) return resource
+
     const {key = '', message} = problem
     const settings = applyPatch({}, resource.patch({}))
     if (!Object.hasOwn(settings, key) || INDIVISIBLE_KINDS.has(kind)) {

@@ -49,8 +49,10 @@ function withItemsOf(kind: string, settings: Settings, others: Settings, positio
     if ((kind === 'pool' && key === 'storage') || (kind === 'user' && key === 'groups')) {
       return [...new Set(splitList([value, other].flat()))].sort().join(',')
     }
+
     const {type} = splitKey(key)
     if (kind !== 'firewall' || type === 'option' || type === 'alias') return value
+
     const item = decodeItem(value)
     const identify = type === 'ipset' ? memberAddress : ruleText
     // Restoring a firewall rule takes two steps: it is added as disabled, and then enabled. A killed recovery can leave

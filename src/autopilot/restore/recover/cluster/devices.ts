@@ -55,6 +55,7 @@ export async function missingResourceOf(
   if (key === 'affinity' && Math.max(...value.split(/[,-]/).map(Number)) >= host.node.cpus) {
     return {reason: `the node has only ${host.node.cpus} CPUs`}
   }
+
   if (key === 'lxc.mount.entry') return missingRawMount(value, host)
   if (!isDiskKey(type, key) || key.startsWith('unused')) return undefined
 
@@ -66,6 +67,7 @@ export async function missingResourceOf(
   if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume)) {
     return {reason: `the device name ${volume} may refer to a different disk on this node`}
   }
+
   return missingPath(volume, host)
 }
 
@@ -83,6 +85,7 @@ async function missingVolumes(volumes: readonly string[], host: Host): Promise<M
   for (const volume of volumes) {
     if (storageOf(volume) !== undefined && !(await host.hasVolume(volume))) return {reason: `${volume} does not exist`}
   }
+
   return undefined
 }
 
@@ -130,6 +133,7 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
     if (devices.some((device) => VITAL_PCI_CLASS.test(String(device['class'])))) {
       return {reason: `the node may need the PCI device ${address} for its own disks or network`}
     }
+
     if (devices.some(({iommugroup}) => Number(iommugroup) < 0)) {
       return {reason: 'the IOMMU of the node is off, and PCI passthrough needs it'}
     }

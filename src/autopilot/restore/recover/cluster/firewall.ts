@@ -61,6 +61,7 @@ export function planHostFirewalls(
   const named = Object.entries(cluster).filter(([key]) => !['option', 'rules'].includes(splitKey(key).type))
   const items = named.length === 0 ? [] : [{kind: 'firewall', id: CLUSTER, settings: Object.fromEntries(named)}]
   if (risk === undefined || !isSwitchedOn(cluster)) return {items, rules: firewalls, manual: []}
+
   const rules = firewalls.map((firewall) => (firewall.id === CLUSTER ? patched(firewall, {enable: null}) : firewall))
   return {items, rules, manual: [firewallStaysOff(`the saved rules could lock you out: ${risk}`)]}
 }
@@ -100,6 +101,7 @@ function lockOutRisk(
     if (alias !== undefined && !own.some((cidr) => overlaps(alias, cidr.replace(/\/.*/, '')))) {
       return `the firewall alias local_network does not contain the new address of ${node.name}`
     }
+
     const local = alias === undefined ? own : [alias]
     if (!isOnNode && !local.some((cidr) => client.addresses.some((address) => overlaps(cidr, address)))) {
       return `this machine is not in the local network of ${node.name}`

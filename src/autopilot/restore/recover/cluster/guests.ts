@@ -126,6 +126,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       without,
     }
     if (reason !== undefined) return ok(blockGuest({guest, subject, plan}, reason))
+
     const volumes = placed.map(({mapped, sizeBytes}) => ({storage: mapped?.to ?? '', sizeBytes}))
     const memoryBytes = Number(/\d+/.exec(values['memory'] ?? '')?.[0] ?? 512) * 2 ** 20
     return ok({
@@ -152,6 +153,7 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
   return safeTry(async function* () {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
     if (guest === undefined) return ok(undefined)
+
     const config = yield* reader.object(`${guestPath(guest)}/config`)
     // The guest that occupies the VMID might be an unfinished restore from an earlier recovery. Proxmox VE keeps a
     // restore task running even if the recovery that started it was killed.
@@ -187,6 +189,7 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
     }
 
     if (volume.startsWith(`${storage}:iso/`)) return !(await isIsoMissing(reader.pve, node.name, volume))
+
     const rows = await reader.rows(`/nodes/${node.name}/storage/${storage}/content`).unwrapOr([])
     return rows.some(({volid}) => volid === volume)
   }

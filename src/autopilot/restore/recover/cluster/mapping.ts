@@ -51,13 +51,16 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
         `Use ${kind}:${value} or ${other}:${value}`,
       )
     }
+
     if (!available[kind].includes(to)) {
       return invalid(`the new cluster has no ${kind} named ${to}`, `Use one of ${listOf(available[kind])}`)
     }
+
     const earlier = map[kind].get(from) ?? to
     if (earlier !== to) {
       return invalid(`${from} is already mapped to ${earlier} by another --map`, 'Remove one of the two --map values')
     }
+
     map[kind].set(from, to)
   }
 

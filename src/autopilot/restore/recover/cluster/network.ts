@@ -81,6 +81,7 @@ export class NetworkPlan {
     for (const oldNode of oldNodes.sort((a, b) => isKept(b) - isKept(a))) {
       const interfaces = [...this.interfacesOf(oldNode)]
       for (const [name, settings] of interfaces) if (isBridge(settings)) this.bridge(oldNode, name)
+
       for (const [name, settings] of interfaces) if (!isBridge(settings)) this.addOther(oldNode, name, settings)
     }
   }
@@ -121,6 +122,7 @@ export class NetworkPlan {
           'the old management bridge was VLAN-aware but this one is not, so VLAN trunks do not work',
         )
       }
+
       return mapTo(management, 'the management bridge has a different name on the new node')
     }
 
@@ -172,6 +174,7 @@ export class NetworkPlan {
     const all = this.allOn(node)
     const earlier = [...all].find(([, settings]) => textOf(settings, 'comments').startsWith(renamedFrom(old)))
     if (earlier !== undefined) return earlier[0]
+
     const taken = new Set([...all.keys(), ...ofKind(this.saved, 'interface').map(({id}) => interfaceName(id))])
     let number = 0
     while (taken.has(`vmbr${number}`)) number++
@@ -182,6 +185,7 @@ export class NetworkPlan {
     const node = this.nodes.of(oldNode)
     const isManagement = managementOf(this.interfacesOf(oldNode))?.name === name
     if (isManagement || carriesManagement(node, name, settings)) return
+
     const parent = parentOf(name, settings)
     const hasParent = this.allOn(node).has(parent) && this.renamed(parent) === parent
     if (settings['type'] === 'vlan' && hasParent) {
@@ -204,6 +208,7 @@ export class NetworkPlan {
     const node = this.nodes.of(oldNode)
     const old = this.interfacesOf(oldNode).get(oldName)
     if (this.plannedOn(node).has(name) || (old === undefined && node.interfaces.has(name))) return name
+
     const isOvs = old?.['type'] === 'OVSBridge'
     // Do not restore the network interface's `options` and `method`, because the Proxmox API cannot set them. Do not
     // restore `gateway` either, because it would change the new node's default route.
@@ -216,12 +221,14 @@ export class NetworkPlan {
         isOvs ? 'Open vSwitch and its ports' : 'bridge ports (the cluster export has no settings for this interface)',
       )
     }
+
     if (name !== oldName) patch['comments'] = `${renamedFrom(oldName)} ${textOf(old, 'comments')}`.trim()
 
     const others = [...this.allOn(node)].filter(([other]) => other !== name)
     for (const key of ['cidr', 'cidr6']) {
       const cidr = textOf(base, key)
       if (!others.some(([, settings]) => networksOf(settings).some((used) => overlaps(used, cidr)))) continue
+
       patch[key] = null
       lost.push(`the address ${cidr}, whose network is in use on another interface`)
     }
@@ -259,9 +266,11 @@ export class NetworkPlan {
         ([other, values]) => other !== user && PORT_KEYS.some((key) => splitList(values[key]).includes(name)),
       )
     if (!isFree(port, owner) || isBridge(all.get(port))) return false
+
     const old = this.interfacesOf(oldNode).get(port)
     if (old?.['type'] === 'bond') {
       if (!splitList(old['slaves']).every((member) => all.has(member) && isFree(member, port))) return false
+
       this.add(oldNode, port, port)
       return true
     }

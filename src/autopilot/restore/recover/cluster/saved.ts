@@ -71,6 +71,7 @@ function savedFrom(document: Document): SavedResource[] | undefined {
   const format = kindNamed(String(document['kind']))
   if (format === undefined || !schemaOf(format).safeParse(document).success) return undefined
   if (mistakesIn(format, document).length > 0) return undefined
+
   const desired = desiredFrom(format, document)
   if (desired.some(({isAbsent, secrets}) => isAbsent || secrets.length > 0)) return undefined
   return desired.map(({id, kind, patch}) => ({kind, id, settings: applyPatch({}, patch({}))}))

@@ -69,6 +69,7 @@ function mappedPath(path: string, {network, nodes, storages}: Translation, resto
   if (folder === undefined) return path
   if (folder === 'vms') return restored.has(name) ? path : undefined
   if (folder === 'nodes') return `/nodes/${nodes.of(name).name}`
+
   const renamed = folder === 'storage' ? storages.rename(name) : network.renamed(name)
   return renamed === undefined ? undefined : `/${folder}/${renamed}${rest}`
 }

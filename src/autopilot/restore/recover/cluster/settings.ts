@@ -77,6 +77,7 @@ export class Selection {
 function hadSecret({kind, settings}: SavedResource): boolean {
   if (kind === 'realm') return 'bind_dn' in settings || settings['type'] === 'openid'
   if (kind === 'notification-target') return 'username' in settings
+
   const sendsHttp = textOf(settings, 'influxdbproto').startsWith('http') || settings['type'] === 'opentelemetry'
   return kind === 'metric-server' && sendsHttp
 }
@@ -134,6 +135,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   if (kind === 'token') {
     selection.note(resource, 'the API token has a new secret', 'Give the new secret to the programs that use the token')
   }
+
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
     const command = id.endsWith('@pve') ? runOn('node')`pveum passwd ${id}` : runOn('node')`adduser ${id.slice(0, -4)}`
     selection.note(

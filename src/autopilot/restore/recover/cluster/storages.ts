@@ -61,6 +61,7 @@ export async function planStorages(
       const pool = poolOf(old.settings)
       const isTaken = ofKind(target.present, 'storage').some(({settings}) => poolOf(settings) === pool)
       if (!chosen.has(old.id) && !isTaken && hosts.some(({pools}) => pools.includes(pool))) resources.push(storage)
+
       continue
     }
 
@@ -87,6 +88,7 @@ export async function planStorages(
       if (hasFolder === undefined) {
         warnings.push({subject, message: `cannot check without SSH whether the disk of ${path} is mounted`})
       }
+
       continue
     }
 
@@ -110,8 +112,10 @@ export async function planStorages(
 
   function isUsable(id: string, node: TargetNode, content: string): boolean {
     if (exists(id)) return node.storages.some((state) => state.storage === id && accepts(state, content))
+
     const planned = settingsOf(resources, 'storage', id)
     if (planned === undefined || planned['disable'] === '1') return false
+
     const isOnNode = splitList(planned['nodes'] ?? node.name).includes(node.name)
     const hasPool = !POOL_TYPES.has(textOf(planned, 'type')) || node.pools.includes(poolOf(planned))
     return isOnNode && hasPool && allowsContent(splitList(planned['content']), content)
@@ -132,6 +136,7 @@ export async function planStorages(
   function place(from: string, node: TargetNode, content: string): NameMapping | undefined {
     const wanted = chosen.get(from) ?? from
     if (isUsable(wanted, node, content)) return {kind: 'storage', from, to: wanted, reason: CHOSEN}
+
     const to = chosen.has(from) ? undefined : substitute(node, content)
     const isKnown = exists(from) || settingsOf(resources, 'storage', from) !== undefined
     const reason = isKnown
@@ -142,6 +147,7 @@ export async function planStorages(
 
   function rename(old: string): string | undefined {
     if (exists(old) || settingsOf(resources, 'storage', old) !== undefined) return old
+
     const settings = settingsOf(saved, 'storage', old)
     const content = ['images', 'rootdir'].find((type) => allowsContent(splitList(settings?.['content']), type))
     const node = nodes.of(splitList(settings?.['nodes'])[0] ?? '')
@@ -161,6 +167,7 @@ function obstacleOf({settings}: SavedResource): string | undefined {
   if (type !== 'dir' && !SERVER_TYPES.has(type)) {
     return `storages of the type ${type} must be set up on the node by hand`
   }
+
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked)
     ? 'the encryption key or mount password is not in the cluster export'

@@ -49,6 +49,7 @@ export function pathProbe(ssh: NodeShell | undefined): PathProbe {
   const unreachable = new Set<string>()
   return async (node, path) => {
     if (ssh === undefined || unreachable.has(node)) return undefined
+
     const answer = await ssh(node, nodeCommand('probePath', path))
     if (answer.isErr()) unreachable.add(node)
     return answer.isOk() ? answer.value.trim().endsWith('yes') : undefined
@@ -71,6 +72,7 @@ export function readTarget(reader: ClusterReader): ResultAsync<TargetCluster, Fa
     const nodes: TargetNode[] = []
     for (const row of yield* reader.rows('/nodes')) {
       if (row['status'] === 'offline') continue
+
       const name = String(row['node'])
       const optional = (path: string) => reader.rows(`/nodes/${name}/${path}`).unwrapOr([])
       const interfaces = ofKind(resources, 'interface').filter(({id}) => id.startsWith(`${name}/`))
@@ -88,6 +90,7 @@ export function readTarget(reader: ClusterReader): ResultAsync<TargetCluster, Fa
     }
 
     if (nodes.length === 0) return fail('node-offline', 'no node of the new cluster is online')
+
     nodes.sort((a, b) => (a.name < b.name ? -1 : 1))
     return ok({nodes, present: resources, login: yield* loginOf(reader)})
   })

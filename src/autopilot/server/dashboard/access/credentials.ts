@@ -67,6 +67,7 @@ export class CredentialFiles implements Credentials {
   prepare(): string {
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) this.#secret(pushFile(service))
+
     this.#secret(METRICS)
     return token
   }
@@ -113,6 +114,7 @@ export class CredentialFiles implements Credentials {
     if (!NAME.test(name)) {
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
     }
+
     if (BUILT_IN.has(name) || this.#created().some((token) => token.name === name)) {
       return fail('conflict', `token "${name}" already exists`, {
         hint: prose`Choose another name, or run: ${homelab`autopilot token revoke ${name}`}`,
@@ -136,6 +138,7 @@ export class CredentialFiles implements Credentials {
         hint: prose`To list the tokens: ${homelab`autopilot token list`}`,
       })
     }
+
     if (row.scope !== 'push' && row.file === undefined) {
       fs.rmSync(this.#path(`${CREATED}/${name}`))
       return ok(row)
@@ -172,6 +175,7 @@ export class CredentialFiles implements Credentials {
 
     const known = this.#known.get(name)
     if (known !== undefined && (stored === undefined || this.#unsaved.has(name))) return known
+
     const secret = newSecret()
     this.#known.set(name, secret)
     // Never overwrite an unreadable credential file, because it may still hold the valid secret.
@@ -225,6 +229,7 @@ export function readDashboardToken(folder: string, uid: number | undefined): Res
 export function readPrivateFile(file: string, uid: number | undefined): string | undefined {
   const stats = fs.statSync(file, {throwIfNoEntry: false})
   if (stats === undefined) return undefined
+
   const isPrivate = (stats.mode & 0o077) === 0 && stats.uid === (uid ?? stats.uid)
   return isPrivate ? fs.readFileSync(file, 'utf8').trim() : ''
 }

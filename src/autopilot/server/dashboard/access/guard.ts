@@ -51,8 +51,10 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
 
   return async (c, next) => {
     for (const [name, value] of Object.entries(HEADERS)) c.header(name, value)
+
     const {host, hostname} = addressOf(c)
     if (!isKnown(hostname)) return refuse(c, unknownHost(hostname))
+
     const origin = c.req.header('Origin')
     const isForeign = origin !== undefined && parsed(origin)?.host !== host
     const isChange = !READING.has(c.req.method)
@@ -61,6 +63,7 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
     if (isForeign || (isChange && ((origin === undefined && bearerOf(c) === undefined) || site !== 'same-origin'))) {
       return refuse(c, failure('permission', 'requests from other websites are refused'))
     }
+
     return next()
   }
 }
@@ -97,11 +100,13 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
     const authenticate = (): Token | undefined => (bearer === undefined ? sessions.tokenOf(c) : tokenWith(bearer))
     const token = authenticate()
     if (token === undefined) return askForToken(c, attempt)
+
     const refusal = scopeRefusal(c, token)
     if (refusal !== undefined) return refuse(c, refusal)
     if (isChange && isReadOnly) {
       return refuse(c, failure('permission', 'this dashboard is read-only: the daemon was started with --read-only'))
     }
+
     const formKey = createHmac('sha256', credentials.signingKey()).update(`form ${token.hash}`).digest('base64url')
     if (isChange && bearer === undefined && !isSame((await formOf(c))['key'] ?? '', formKey)) {
       return refuse(c, failure('permission', 'this form is out of date; go back and reload the page'))
@@ -144,6 +149,7 @@ function scopeRefusal(c: Context, token: Token): Failure | undefined {
     if (scope === undefined) {
       return failure('permission', 'this request cannot be made with a token, regardless of its scope')
     }
+
     if (hasScope(token, scope)) continue
     return failure('permission', `this request needs the scope "${scope}", but the token has "${token.scope}"`, {
       hint: prose`To create a token with that scope: ${homelab`autopilot token create NAME --scope ${scope}`}`,
@@ -160,6 +166,7 @@ function scopeRefusal(c: Context, token: Token): Failure | undefined {
 function disconnectWhenInvalid(c: Context, visitor: Visitor): void {
   const outgoing = (c.env as Partial<HttpBindings> | undefined)?.outgoing
   if (outgoing === undefined) return
+
   const timer = setInterval(() => {
     if (!visitor.isValid()) outgoing.destroy()
     if (outgoing.destroyed) clearInterval(timer)

@@ -33,12 +33,14 @@ export function createLoginLink(baseUrl: string, dashboardToken: string, now: nu
 export function redeemLoginCode(code: string, credentials: Credentials, now: number): Token | undefined {
   const [, seconds, id] = CODE.exec(code) ?? []
   if (id === undefined) return undefined
+
   const expiry = Number(seconds)
   const dashboardToken = credentials.signingKey()
   if (expiry * 1000 <= now || !isSame(code, signedCode(dashboardToken, expiry, id))) return undefined
   // A login code must work only once, even across restarts. Record each used code as if it were a logged-out session,
   // because those are already saved reliably.
   if (credentials.endedSessions().includes(id)) return undefined
+
   credentials.endSession(id, expiry * 1000)
   return credentials.tokens().find(({hash}) => hash === hashOf(dashboardToken))
 }

@@ -35,6 +35,7 @@ export async function loginAttemptOf(c: Context): Promise<LoginAttempt | undefin
   const {login: code, token} = c.req.query()
   const secret = code ?? token?.trim()
   if (c.req.method !== 'GET' || secret === undefined) return undefined
+
   const isLoginLink = code !== undefined
   return {secret, isLoginLink, next: requestedPage(c), needsPost: isLoginLink || mayBeCrossSite(c)}
 }

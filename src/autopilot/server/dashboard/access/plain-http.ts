@@ -24,6 +24,7 @@ export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, '
     received += bytes.toString('latin1')
     const end = received.indexOf('\r\n\r\n')
     if (end === -1 && received.length < MAX_HEAD_BYTES) return
+
     // Discard the body of the HTTP request, because the response depends only on the request line and the headers.
     socket.off('data', onData).resume()
     responseTo(received.slice(0, end + 2), app).then(

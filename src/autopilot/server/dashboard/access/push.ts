@@ -28,6 +28,7 @@ export class PushAddresses {
    */
   report(secret: string, result = '0', status = 'up'): boolean {
     if (!/^(?:fail|\d+)$/.test(result)) return false
+
     const isGood = Number(result) === 0 && status === 'up'
     const service = pushServices(this.autopilot.settings).find((name) =>
       isSame(secret, this.credentials.pushSecret(name)),

@@ -45,6 +45,7 @@ export class Sessions {
   /** Ends the browser session of a request. Any copies of its cookie become invalid too. */
   end(c: Context): void {
     if (this.tokenOf(c) === undefined) return
+
     const path = sessionPathOf(c)
     this.credentials.endSession(path, this.now() + LIFETIME_SECONDS * 1000)
     deleteCookie(c, COOKIE, {path})
@@ -70,6 +71,7 @@ export async function keepInSession(c: Context): Promise<void> {
   const location = c.res.headers.get('Location')
   if (location?.startsWith('/') === true) c.header('Location', path + location)
   if (c.res.headers.get('Content-Type')?.startsWith('text/html') !== true) return
+
   const page = await c.res.text()
   c.res = new Response(page.replaceAll(LINK, `$&${path}`), {headers: c.res.headers, status: c.res.status})
 }

@@ -43,6 +43,7 @@ export class Charts {
   private async refresh(container: HTMLElement): Promise<void> {
     const response = await fetch(container.dataset['chart'] ?? '').catch(() => undefined)
     if (response?.ok !== true) return
+
     const series = container.dataset['series'] === 'restores' ? RESTORES : RESPONSES
     const data = series.dataOf((await response.json()) as ServiceResponse)
     const known = this.#drawn.get(container)

@@ -13,12 +13,15 @@ export function patch(current: Node, next: Node): void {
   for (const {name} of [...current.attributes]) {
     if (name !== 'open' && !next.hasAttribute(name)) current.removeAttribute(name)
   }
+
   for (const {name, value} of next.attributes) {
     if (current.getAttribute(name) !== value) current.setAttribute(name, value)
   }
+
   // Leave the contents of a chart element unchanged. The browser draws the chart, so it is missing from the server's
   // HTML.
   if (current.hasAttribute('data-chart')) return
+
   const children = [...next.childNodes]
   for (const [index, child] of children.entries()) {
     const before = current.childNodes[index]

@@ -21,9 +21,11 @@ export function followChoices(form: HTMLFormElement): void {
     plan.querySelector('[data-confirm]')?.setAttribute('disabled', '')
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     if (request !== latest) return
+
     const url = `${form.getAttribute('action')}?${new URLSearchParams(choices.map(({name, value}) => [name, value]))}`
     const page = await load(url)
     if (request !== latest) return
+
     const fresh = page?.querySelector('[data-plan]') ?? undefined
     plan.hidden = fresh === undefined
     problem.hidden = fresh !== undefined

@@ -29,18 +29,22 @@ function keepFresh(): void {
     // If the session has ended, reload to show the login page instead of an outdated status.
     if (response?.status === 401) location.reload()
     if (response?.ok !== true) return
+
     const fresh = new DOMParser().parseFromString(await response.text(), 'text/html')
     const [current, next] = [document.querySelector('main'), fresh.querySelector('main')]
     if (current === null || next === null || request !== latestRequest) return
+
     patch(current, next)
     await charts.show()
   }
+
   const refreshSoon = (): void => {
     if (!document.hidden) timer ??= setTimeout(() => void refresh(), PAUSE_MS)
   }
 
   const events = new EventSource(`${SESSION}/api/v1/events`)
   for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, refreshSoon)
+
   // Refresh after every reconnect, because the page may have missed events while it was disconnected.
   events.addEventListener('open', refreshSoon)
   // The server closes the event stream when the session ends. Refreshing the page then shows the login form.
@@ -49,6 +53,7 @@ function keepFresh(): void {
   document.addEventListener('input', ({target}) => {
     const form = target instanceof Element ? target.closest<HTMLFormElement>('form.filter') : null
     if (form === null) return
+
     const values = [...new FormData(form)].map(([name, value]) => [name, String(value)])
     history.replaceState(null, '', `?${new URLSearchParams(values)}`)
     refreshSoon()
@@ -60,6 +65,7 @@ function keepFresh(): void {
       refreshLater()
     }, pause)
   }
+
   refreshLater()
   void charts.show()
 }

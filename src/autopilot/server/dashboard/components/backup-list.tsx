@@ -29,6 +29,7 @@ export function BackupList(props: BackupListProps) {
       </p>
     )
   }
+
   const expanded = backups.filter(({heldBy}, index) => index < MAX_EXPANDED || heldBy !== undefined)
   const older = backups.filter((row) => !expanded.includes(row))
   return (

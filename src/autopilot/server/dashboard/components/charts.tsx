@@ -42,6 +42,7 @@ export function UptimeStrip({cellMs, cells, clock, hours, to}: StripProps) {
   for (const {checks, failures, time} of hours) {
     const cell = all[Math.floor((time - start) / cellMs)]
     if (cell === undefined) continue
+
     cell.checks += checks
     cell.failures += failures
   }
@@ -69,6 +70,7 @@ export function UptimeStrip({cellMs, cells, clock, hours, to}: StripProps) {
 export function LastChecks({checks, clock}: {readonly checks: ServiceHistory['last']; readonly clock: PageClock}) {
   const [first] = checks
   if (first === undefined) return <></>
+
   const failed = checks.filter(({responseMs}) => responseMs === undefined).length
   const text = `Health checks since ${clock.text(first.time)}: ${failed === 0 ? 'no failures' : `${failed} failed`}`
   return (

@@ -59,6 +59,7 @@ function FolderUsage({
   forecasts,
 }: Pick<DestinationsProps, 'forecasts'> & {readonly destination: DestinationSummary}) {
   if (forecasts === undefined) return <Pending>Computing the forecast…</Pending>
+
   const {neededBytes, space} = forecasts.find(({destination}) => destination === name) ?? {}
   // Never show a forecast below the space already in use. The estimate can be lower, because it is based on the newest
   // backups. Older backups might contain since-deleted data, or be kept beyond the retention policy.

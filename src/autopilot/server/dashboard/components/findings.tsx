@@ -53,6 +53,7 @@ interface FindingsProps {
 export function Findings(props: FindingsProps) {
   const {findings, isOverview} = props
   if (findings.length === 0) return <></>
+
   const firstHeld = findings.find(({finding, service}) => service.held.has(finding.id))
   const items = findings.map((open) => (
     <FindingItem {...props} {...open} namesService={isOverview === true} isPrimary={open === firstHeld} />

@@ -54,6 +54,7 @@ function medianResponse(responses: ServiceHistory['responses']): number | undefi
 function ResponseChart({clock, service}: HistoryProps) {
   const {from, range, responses, to} = service.history
   if (responses.length < 2) return <></>
+
   const [start, end] = [Date.parse(from), Date.parse(to)]
   const slowest = Math.max(...responses.map(({responseMs}) => responseMs), 1)
   const points = responses.map(({responseMs, time}) => ({

@@ -31,6 +31,7 @@ export function overallTone({backup, findings = [], health, power, run, state}: 
   if (state !== 'ok' || findings.length > 0) return 'warn'
   if (run !== undefined) return 'busy'
   if (power === 'stopped') return 'stopped'
+
   const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
   return isUnwatched || health === 'maintenance' || health === 'unknown' ? 'idle' : 'good'
 }
@@ -50,6 +51,7 @@ export function BackupState({clock, service}: StateProps) {
   if (service.run === undefined) {
     return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
   }
+
   return (
     <State tone="busy">
       <a href={`/runs/${service.run}`}>in progress</a>

@@ -100,6 +100,7 @@ function summaryOf(affected: readonly Survivor[]): [Tone, string] {
   const unknown = affected.filter(({state}) => state === 'unknown').length
   if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost`]
   if (unknown > 0) return ['warn', `Unknown for ${counted(unknown, 'service')}`]
+
   const unprotected = affected.filter((survivor) => losesBackups(survivor)).length
   if (unprotected > 0) return ['warn', `${counted(unprotected, 'service')} would have no backup left`]
   return ['good', 'Every service can be restored']

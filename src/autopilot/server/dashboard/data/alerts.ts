@@ -159,6 +159,7 @@ function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCar
     const [cause] = alert.id.startsWith('health ') ? [] : compact(alert.causedBy.map((key) => byKey.get(key)))
     return cause === undefined ? alert : rootOf(cause)
   }
+
   const roots = alerts.filter((alert) => rootOf(alert) === alert)
   return byCause(roots).map((group) => {
     const effects = alerts.filter((alert) => !group.includes(alert) && group.includes(rootOf(alert)))
@@ -181,6 +182,7 @@ function lastMessages(messages: readonly StoredNotification[], openKeys: Readonl
   return messages.flatMap((message) => {
     const {id, nextStep: _, phase, subject, text, ...rest} = message
     if (phase === 'ends') return [message]
+
     const isLast = messages.find((newest) => newest.subject === subject)?.id === id
     if (subject === undefined || openKeys.has(subject) || !isLast) return []
     // Only the first line says what happened. The rest is advice that no longer applies.

@@ -135,8 +135,10 @@ function firstDueTimes({backup, timeZone}: AutopilotSettings, since: number, now
   for (;;) {
     const due = (nextScheduled(backup.schedule, after / 1000, timeZone) ?? Infinity) * 1000
     if (due + GRACE_MS > now) return [...times.values()]
+
     const day = localDay(due, timeZone)
     if (!times.has(day)) times.set(day, due)
+
     // The calendar needs only one backup time per day, so skip to the next day. Stepping through a schedule such as
     // "every minute" would be slow.
     after = due

@@ -64,6 +64,7 @@ export class Changes {
   private changedRows(): Change[] {
     const version = this.state.version()
     if (version === this.#version) return []
+
     this.#version = version
     const current: StateChange[] = [
       ...this.facts.runs(RECENT_RUNS).map((data) => ({event: 'run', data}) as const),

@@ -62,6 +62,7 @@ export class ClusterCache {
 
   #store(result: Result<ClusterFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
     if (settings !== this.#settings) return
+
     const {guests, services} = settings
     const needsCluster = guests !== undefined || services.some((service) => isInCluster(service))
     if (result.isOk()) this.#snapshot = {facts: result.value, readAt}

@@ -48,6 +48,7 @@ export function destinationSummaries(
     summary.usedBytes += storedBytes(receipts)
     summary.scanProblem ??= catalog.scan(target)?.failure?.message
     if (!target.service.backup) continue
+
     summary.services += 1
     summary.current += Number(verdictAt(target, byName.get(target.service.name)!) === 'ok')
   }
@@ -69,6 +70,7 @@ export function offlineDestinations({catalog, settings}: Autopilot): Map<string,
 
 function verdictAt({destination}: BackupTarget, status: ServiceStatus): string | undefined {
   if (destination.isPrimary) return backupVerdict(status)
+
   const copy = status.copies?.find(({place}) => place === destination.name)
   return copy && copyVerdict(status, copy)
 }

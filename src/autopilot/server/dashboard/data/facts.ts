@@ -178,6 +178,7 @@ export class Facts {
   service(name: string, range: Range): Result<ServiceDetails, Failure> {
     const [row] = this.services(name)
     if (row === undefined) return err(failure('not-found', `service "${name}" not found`))
+
     const {health, settings, state, timing} = this.autopilot
     const backups = settings.services
       .filter((service) => service.name === name)
@@ -305,6 +306,7 @@ export class Facts {
     const now = timing.now()
     const current = currentHealth(health.last().values(), settings.monitoring, now)
     if (!fileProblem) return current
+
     // Show a broken config file as down immediately, so that the dashboard agrees with `autopilot status`.
     const file = monitored('file', settings.file)
     const recorded = current.get(file.name)

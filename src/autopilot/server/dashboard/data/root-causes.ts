@@ -90,6 +90,7 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Healt
 
 function outageTitle(name: string, state: string | undefined): string {
   if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
+
   // Capitalize infrastructure names such as `node pve1` for the title, but leave service names unchanged. Only
   // infrastructure names contain a space.
   const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name

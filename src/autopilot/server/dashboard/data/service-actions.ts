@@ -15,6 +15,7 @@ export interface OfferedAction {
 export function offeredActions(autopilot: Autopilot, actions: Site['actions'], view: ServiceView): OfferedAction[] {
   const service = autopilot.settings.services.find(({name}) => name === view.name)
   if (service === undefined) return []
+
   const applies = applicability(autopilot, view)
   const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
   const primary = preferredActions(view).find((name) => offered.some(([other]) => other === name))
@@ -23,6 +24,7 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
     if (name === 'mute' && view.mutedUntil !== undefined) {
       return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
     }
+
     if (name === primary) return {name, label, style: 'primary'}
     return {name, label, style: action.isDestructive ? 'danger' : 'secondary'}
   })

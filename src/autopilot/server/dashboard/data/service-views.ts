@@ -135,6 +135,7 @@ function coversLoss(putBack: readonly MissingFolder[], {code, loss, subject}: St
 
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {
   if (!isInCluster(service)) return undefined
+
   const [type, selector] = guestSelector(service)
   // Find the guest by name. Fall back to its recorded VMID, because the cluster does not list the names of guests on an
   // offline node.
@@ -153,6 +154,7 @@ function powerOf(
   clusterReadAt: number,
 ): ServiceContext['power'] {
   if (health === 'stopped') return 'stopped'
+
   const evidence: {readonly power: ServiceContext['power']; readonly at: number}[] = []
   if (guest !== undefined) {
     const power = guest.status === 'running' || guest.status === 'stopped' ? guest.status : undefined

@@ -36,6 +36,7 @@ export function suggestedAction(
 ): SuggestedAction | undefined {
   const match = matchOf(line, autopilot)
   if (match === undefined) return undefined
+
   const {name, subject} = match
   const isFinding = name === 'acknowledge' || name === 'ignore'
   const service = autopilot.settings.services.find((known) =>

@@ -99,6 +99,7 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
       `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,
     ]
   }
+
   if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
   if (findings > 0) return ['warn', `${counted(findings, 'finding')} to review`]
   if (unchecked > 0) return ['warn', `No recent health check for ${counted(unchecked, 'service')}`]
@@ -111,6 +112,7 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
 function protectionSummary(services: readonly ServiceView[]): string {
   const backedUp = services.filter((service) => hasBackups(service))
   if (backedUp.length === 0) return 'No service has backups enabled'
+
   const copies = backedUp.flatMap((service) => (service.copies ?? []).map((copy) => copyVerdict(service, copy)))
   const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
   const tested = backedUp.filter(({testResult}) => testResult === 'booted' || testResult === 'restored').length

@@ -57,6 +57,7 @@ export class KeyHosts {
 
   private read(): Result<readonly Entry[], Failure> {
     if (!fs.existsSync(this.file)) return ok([])
+
     try {
       const entries = JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entry[]
       if (entries.every(({host}) => typeof host.target.host === 'string')) return ok(entries)

@@ -42,6 +42,7 @@ const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its nod
  */
 export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): NodeGrant[] {
   if (needs.nodes.length === 0) return []
+
   const guests = new Guests(settings, needs)
   return [
     {text: 'test the connection', operations: [NODE_OPERATIONS.ping, NODE_OPERATIONS.identify], scope: NOTHING},
@@ -100,6 +101,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   const {addInitOptions, removeLxcLines, removePassthrough, runInContainer} = NODE_OPERATIONS
   const tested = guests.withPrivileges('restore tests')
   if (tested.length === 0) return []
+
   const {first, last} = guests.settings.restoreTests.vmids
   const scope = {...NOTHING, vmids: rangePattern(first, last)}
   const testGuests = `the test guests (VMIDs ${first}-${last})`
@@ -189,6 +191,7 @@ function secretGrants(guests: Guests): NodeGrant[] {
   }
 
   if (guests.withNodes('system files').length === 0) return grants
+
   const text = 'read the system files of the nodes, including any passwords in fstab and APT sources'
   return [...grants, {text, operations: [readSystemFiles], scope: NOTHING}]
 }
@@ -228,6 +231,7 @@ class Guests {
     {storages, ...more}: Partial<Pick<NodeGrant, 'guestLines' | 'isRootBecause'> & Pick<NodeScope, 'storages'>> = {},
   ): NodeGrant[] {
     if (selected.length === 0) return []
+
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
     // Matches any VMID that is not in use yet. This lets the SSH key access future guests, but not existing guests that
     // the config file excludes.

@@ -7,6 +7,7 @@ export default class NotificationTargetCreate extends createOf(NOTIFICATION_TARG
     const target = await this.target()
     const result = await this.change(await this.plan(target), target)
     if (target.flags['dry-run'] === true) return result
+
     await this.printNow(result)
     // `matcher set --target` would replace the targets of an existing matcher. A matcher cannot have its target's name.
     const matcher = `${target.id}-all`

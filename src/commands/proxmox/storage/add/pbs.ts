@@ -58,6 +58,7 @@ The nodes verify the backup server by its certificate fingerprint. If you omit -
 
   protected override async lastValues(values: StorageValues, flags: StorageFlagValues): Promise<StorageValues> {
     if (values['fingerprint'] !== undefined || flags['trusted-certificate'] === true) return {}
+
     const {prompt, signal} = this
     const fingerprint = await this.unwrap(
       backupServerPin(String(values['server']), Number(values['port'] ?? 8007), {

@@ -24,6 +24,7 @@ export default class VmCloudinitShow extends BaseCommand {
     const vm = await this.unwrap(guests.find('qemu', args.name))
     const {drive, guest, pending, values} = await this.unwrap((await this.use(CloudInitService)).show(vm))
     if (drive === undefined) this.note(`${guestLabel(guest)} has no cloud-init drive: these settings have no effect`)
+
     const waiting = new Map(pending.map((value) => [value.key, value]))
     const keys = [...new Set([...Object.keys(values), ...waiting.keys()])]
     const rows = keys.map((key) => {

@@ -28,6 +28,7 @@ describe('databases and volumes that leave a service', () => {
     service.components = [{name: '/app'}, ...components]
     service.remove(service.below('/dumps'))
     for (const {database, paths} of components) if (database?.method === 'dump') service.write(`${paths![0]}/all.sql`)
+
     service.backUp()
     return service.open.map(({code, holds, severity}) => `${code} ${severity} ${holds?.[0]?.run}`)
   }
@@ -117,6 +118,7 @@ describe('databases and volumes that leave a service', () => {
     expect([night(), night()]).to.deep.equal([[NOTICE], [NOTICE]])
 
     for (const [path, file] of files) service.files.set(path, file)
+
     service.retired = []
     service.components = [{name: '/app', mounts: [{service: 'search', path: '/app/search', destination: '/data'}]}]
     service.backUp()

@@ -38,6 +38,7 @@ describe('new exclude patterns', () => {
     expect(open()).to.have.members(['component-empty problem', 'component-missing notice'])
     service.exclude = []
     for (const file of service.backups[0]!.files) service.files.set(file.path, file)
+
     service.backUp()
     expect(open()).to.deep.equal([])
   })

@@ -9,6 +9,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
   const repeat = (count: number, action: (index: number) => void) => {
     for (let index = 0; index < count; index++) action(index)
   }
+
   let counter = 0
   const next = () => ++counter
   const home = new Map<InspectedService, (day: number) => void>()
@@ -36,8 +37,10 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
     const rotate = (path: string, keep: number) => {
       for (let age = keep - 1; age > 1; age--) service.move(`${path}.${age}.gz`, `${path}.${age + 1}.gz`)
       if (service.files.has(`${path}.1`)) service.write(`${path}.2.gz`, between(300, 3000))
+
       service.move(path, `${path}.1`)
     }
+
     const log = (day: number) => {
       for (const [name, bytes] of [
         ['syslog', 11_000],
@@ -45,13 +48,16 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
         ['kern.log', 300],
       ] as const) {
         if (day % 7 === 0) rotate(`/logs/${name}`, 4)
+
         append(`/logs/${name}`, bytes)
       }
+
       rotate('/logs/nginx/access.log', 14)
       append('/logs/nginx/access.log', between(2000, 9000))
       append('/logs/dpkg.log', 100)
       service.write('/logs/wtmp')
     }
+
     repeat(35, (day) => log(day - 35))
     return log
   })
@@ -60,6 +66,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
       repeat(between(3, 14), () => service.write(`/cameras/${day + 100}/clip${next()}.mp4`))
       service.remove(service.below(`/cameras/${day + 93}`))
     }
+
     repeat(7, (day) => record(day - 7))
     return record
   })
@@ -93,12 +100,14 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
         service.write(`/gitea/${repository}.git/${file}`)
       }
     }
+
     const repositories = ['a', 'b', 'c']
     for (const repository of repositories) {
       repeat(17, (index) => service.write(`/gitea/${repository}.git/hooks/${index}.sample`))
       service.write(`/gitea/${repository}.git/HEAD`, 21)
       pack(repository)
     }
+
     service.write('/gitea/gitea.db', 50_000)
     return (day) => {
       const repository = `/gitea/${repositories[between(0, 2)]}.git`
@@ -106,6 +115,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
         repeat(between(4, 18), () => service.write(`${repository}/objects/${hex(2)}/${hex(38)}`, 300))
         service.write(`${repository}/refs/heads/main`, 41)
       }
+
       if (day % 30 === 25) for (const name of repositories) pack(name)
     }
   })
@@ -164,8 +174,10 @@ describe('inspection of an ordinary home', () => {
           const opened = service.opened.splice(0).map(({severity, message}) => `${severity}, day ${day}: ${message}`)
           ;(day < 60 ? early : late).push(...opened)
         }
+
         expect(JSON.stringify(service.history).length).to.be.below(10_000)
       }
+
       expect([...early, ...late].filter((line) => line.startsWith('problem'))).to.deep.equal([])
       expect(early.length, early.join('\n')).to.be.at.most(8)
       // The downloads are a service of their own, which is emptied every two weeks.

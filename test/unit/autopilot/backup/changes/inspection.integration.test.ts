@@ -40,6 +40,7 @@ for (const hasChecksums of [true, false]) {
       it(`photos that are ${name} cause one notice, which holds the backup from before`, () => {
         const service = library()
         for (const path of service.below('/srv')) attack(service, path)
+
         service.nights(5)
         expect(service.opened).to.have.length(1)
         expect(kinds(service)).to.deep.equal(['files-lost notice'])
@@ -50,6 +51,7 @@ for (const hasChecksums of [true, false]) {
     it('moved and new files cause neither a finding nor a baseline', () => {
       const service = library()
       for (const path of service.below('/srv')) service.move(path, path.replace('/srv/img', '/srv/sorted/photo'))
+
       service.nights(3, (night) => service.fill(`/srv/new${night}`, 30))
       expect(service.opened).to.deep.equal([])
       expect(service.history?.baselines).to.deep.equal([])
@@ -105,6 +107,7 @@ for (const hasChecksums of [true, false]) {
       const download = (count: number) => {
         for (let index = 0; index < count; index++) service.write(`/srv/downloads/${index}.zip`)
       }
+
       service.nights(2, () => download(90))
       service.nights(1, () => service.remove(service.below('/srv/downloads')))
       expect(service.opened).to.deep.equal([])
@@ -164,6 +167,7 @@ for (const hasChecksums of [true, false]) {
       const deleted: FileEntry[] = []
       service.nights(100, (night) => {
         for (let clip = 0; clip < 10; clip++) service.write(`/srv/${night + 100}/${clip}.mp4`)
+
         const expired = service.below(`/srv/${night + 69}`)
         deleted.push(...expired.map((path) => service.files.get(path)!))
         service.remove(expired)
@@ -177,6 +181,7 @@ for (const hasChecksums of [true, false]) {
       const names = (night: number) => [`/srv/dumps/db-${night}.sql.gz`, `/srv/logs/app-${night}.log`]
       service.nights(80, (night) => {
         for (const name of names(night)) service.write(name)
+
         service.remove(names(night - 50))
       })
       expect(service.opened).to.deep.equal([])
@@ -250,6 +255,7 @@ for (const hasChecksums of [true, false]) {
       const encrypt = () => {
         for (const path of service.below('/srv')) service.corrupt(path)
       }
+
       service.nights(1, encrypt)
       service.acknowledge()
       service.nights(3)
@@ -315,10 +321,13 @@ for (const hasChecksums of [true, false]) {
       const service = new InspectedService({hasChecksums, paths: ['/tmp/srv']})
       const scratch = ['tmp', 'a/cache', '.cache/b', 'node_modules', 'transcodes', 'site/.git/objects/ab']
       for (const folder of [...scratch, 'scans/objects', 'album', 'kept']) service.fill(`/tmp/srv/${folder}`, 20)
+
       service.write('/tmp/srv/site/.git/HEAD')
       service.nights(1, () => service.fill('/tmp/srv/kept', 100, 20))
       for (const folder of [...scratch, 'scans']) service.remove(service.below(`/tmp/srv/${folder}`))
+
       for (const path of service.below('/tmp/srv/album')) service.move(path, path.replace('album', 'Trash/files'))
+
       service.backUp()
       expect(messages(service)).to.have.members([
         '/tmp/srv/scans/objects lost 20 of 20 files, such as img0.jpg',
@@ -336,6 +345,7 @@ for (const hasChecksums of [true, false]) {
     it('volatile paths, name patterns and tagged caches are ignored, but a tag that arrives with the loss is not', () => {
       const service = new InspectedService({hasChecksums, volatile: ['/srv/spool', 'tmp-*']})
       for (const directory of ['spool', 'deep/tmp-1', 'thumbs/small', 'photos']) service.fill(`/srv/${directory}`, 20)
+
       service.write('/srv/thumbs/CACHEDIR.TAG')
       service.nights(1, () => service.fill('/srv/kept', 20))
       service.remove(service.below('/srv').filter((path) => !path.startsWith('/srv/kept')))
@@ -381,12 +391,14 @@ for (const hasChecksums of [true, false]) {
             const random = seededRandom(index + share * 100)
             const service = new InspectedService({hasChecksums, retention})
             for (const year of [2019, 2020, 2021, 2022]) service.fill(`/srv/${year}`, 50)
+
             const victims = [...service.files.values()].map((file) => ({file, order: random()}))
             const original = victims.sort((a, b) => a.order - b.order).map(({file}) => file)
             const everydayUse = () => {
               service.write('/srv/app.db')
               service.write(`/srv/2027/${random()}.jpg`)
             }
+
             service.nights(20, everydayUse)
             const remaining = [...original]
             service.nights(31, () => {
@@ -489,6 +501,7 @@ describe('inspection of components', () => {
     const service = new InspectedService({paths: ['/photos', '/docs']})
     service.fill('/photos', 300)
     for (let index = 0; index < 100; index++) service.write(`/docs/${index}.pdf`)
+
     service.backUp()
     service.nights(2, () => service.remove(service.below('/docs')))
     expect(messages(service)).to.deep.equal(['/docs lost 100 of 100 files'])
@@ -537,6 +550,7 @@ describe('inspection of components', () => {
       service.components = [{name: '/srv', identity, mayBeEmpty: true}, server]
       service.nights(2, () => service.write('/dumps/dump.sql'))
     }
+
     night('volume', 5000)
     night('new volume', 3)
     expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['component-empty problem', 'run1'])
@@ -552,6 +566,7 @@ describe('inspection of components', () => {
       service.components = [{name: 'PostgreSQL', paths: ['/srv/pg'], database}]
       service.nights(1, () => service.write('/srv/pg/dump.sql'))
     }
+
     night({photos: 90_000, wiki: 40, vault: 7, postgres: 0})
     night({photos: 90_000, wiki: 0, vault: 7})
     night({photos: 90_000, wiki: 0})
@@ -603,6 +618,7 @@ describe('inspection of components', () => {
         service.write('/srv/app.db')
         service.backUp(options)
       }
+
       night(1000)
       night(10)
       night(rows, restore)
@@ -639,6 +655,7 @@ describe('inspection of components', () => {
       service.components.pop()
       if (how === 'removed') service.configuredPaths = ['/photos']
       if (how === 'moved') for (const path of service.below('/db')) service.move(path, `/photos${path}`)
+
       service.nights(3, () => service.remove(service.below('/db')))
       return [...kinds(service), ...heldRuns(service)]
     })

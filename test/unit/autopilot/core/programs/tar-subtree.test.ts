@@ -18,6 +18,7 @@ describe('subtrees of tar archives', () => {
   beforeEach(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-subtree-'))
     for (const folder of ['data/trip', 'data/trip2', 'out']) fs.mkdirSync(at(folder), {recursive: true})
+
     fs.writeFileSync(at(`data/a${LONG}`), 'purr', {mode: 0o640})
     fs.truncateSync(at(`data/a${LONG}`), 100_000)
     fs.writeFileSync(at('data/trip2/other'), 'other')

@@ -112,6 +112,7 @@ describe('tar streams', () => {
     for (const bytes of [100, 2048, 2560, 3584, 4096]) {
       expect(await problemOf(archive.subarray(0, bytes))).to.equal('the end of the archive is missing')
     }
+
     expect(await problemOf(archive)).to.equal('none')
   })
 

@@ -15,6 +15,7 @@ describe('the state database', () => {
     const state = new AutopilotState(await memoryDatabase(), Date.now, process.pid)
     const size = new StoredValue<number>('size')
     for (const folder of ['/mnt', '/usb']) DISK.set(state, folder, 'a')
+
     size.set(state, '/mnt', 0)
     DISK.delete(state, '/mnt')
     expect([DISK.get(state, '/mnt'), DISK.get(state, '/usb'), size.get(state, '/mnt')]).to.deep.equal([
@@ -49,6 +50,7 @@ describe('the fallback of the state database', () => {
   })
   afterEach(() => {
     for (const connection of opened) connection.close()
+
     fs.rmSync(folder, {recursive: true, maxRetries: 10})
   })
 
@@ -121,6 +123,7 @@ describe('the fallback of the state database', () => {
 
   it('never changes the file of a newer version', async () => {
     for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name))
+
     await tamper('create table future (id); pragma user_version = 999')
     const before = fs.readFileSync(file)
     const state = stateOf(await open())
@@ -195,6 +198,7 @@ describe('the fallback of the state database', () => {
     const state = stateOf(await open())
     state.addRun('run', 'backup', ['photos', 'unifi'])
     for (const name of ['photos', 'unifi']) state.startStep('run', name)._unsafeUnwrap()
+
     expect([...state.updating(['unifi', 'wiki'])]).to.deep.equal(['unifi'])
   })
 })

@@ -73,6 +73,7 @@ describe('the storage needed for backups', () => {
   const estimate = async (service = photos) => {
     const found = await (await estimates()).estimate(service)
     if (found.isErr()) return found.error.message
+
     const {backups, changes, files, pbs, restic, vzdump} = found.value
     const needs = [files ?? vzdump, restic ?? pbs].flatMap((use) => [use!.nowBytes, use!.fullBytes])
     return [changes, backups.now, backups.full, ...needs.map((bytes) => Math.round((bytes / MIB) * 10) / 10)].join(' ')

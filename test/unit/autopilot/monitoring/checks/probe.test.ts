@@ -171,6 +171,7 @@ describe('probe', () => {
       fs.writeFileSync(`${folder}/${program}`, `#!/bin/sh\necho '${text}' >&2\nexit ${code}\n`, {mode: 0o755})
       return probe({...LIMIT, type: 'command', command: [program, 'web'], outputs: ['active'], ...more}, own)
     }
+
     const docker = 'permission denied while trying to connect to the Docker daemon socket'
     expect(await check('docker', docker, {})).to.match(/^cannot check: /)
     expect(await check('docker', 'Error: No such object: web', {})).to.match(/^docker failed .*No such object: web$/)

@@ -21,6 +21,7 @@ describe('databases among the files of a service', () => {
   /** Writes the data directory of a server that cannot be dumped. */
   function writeServer(): void {
     for (const name of ['PG_VERSION', 'global/pg_control', 'table']) lab.write(`db/${name}`, 'first')
+
     lab.write('notes.txt', 'notes')
   }
 
@@ -178,12 +179,14 @@ esac`
     lab.service = {...lab.service, consistency: 'pause'}
     await succeeded(lab.backUp())
     for (const name of fs.readdirSync(`${lab.source}/db`)) fs.rmSync(`${lab.source}/db/${name}`, {recursive: true})
+
     await lab.backUp()
     expect(problems().join()).to.contain('PostgreSQL in /db is missing from the backup')
   })
 
   it('lets a data directory whose server has never run be deleted without a problem', async () => {
     for (const name of ['base-1/PG_VERSION', 'base-1/global/pg_control', 'notes.txt']) lab.write(name, '15')
+
     await succeeded(lab.backUp())
     fs.renameSync(`${lab.source}/base-1`, `${lab.source}/base-2`)
     await succeeded(lab.backUp())

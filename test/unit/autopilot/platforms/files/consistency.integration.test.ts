@@ -62,6 +62,7 @@ esac`
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-consistency-'))
     data = `${home}/data`
     for (const folder of ['bin', 'data', 'stage/_homelab']) fs.mkdirSync(`${home}/${folder}`, {recursive: true})
+
     fs.writeFileSync(`${home}/stage/_homelab/dump`, 'rows')
     fs.writeFileSync(`${home}/calls`, '')
     programs = new Programs({PATH: `${home}/bin:${process.env['PATH']}`})
@@ -75,8 +76,10 @@ esac`
     const contents: Contents = {}
     async function add({extents, path: name, size, type}: TarEntry, take: Take): Promise<void> {
       if (type !== 'file') return
+
       let text = ''
       for await (const chunk of take(Math.min(extents?.[0]?.[1] ?? size, 16))) text += Buffer.from(chunk).toString()
+
       contents[path.basename(name)] = text.replaceAll('\0', '')
     }
 
@@ -85,6 +88,7 @@ esac`
     }
 
     if (form === 'stream') return stream!.read(addAll).map(() => contents)
+
     const paths: string[] = []
     const listed = fileSet!.list((file) => void paths.push(file.path))
     return listed.andThen(() => fileSet!.read(paths, add)).map(() => contents)
@@ -148,6 +152,7 @@ esac`
   it('does not pause for a log that grew, but for any other file that grew', async () => {
     const logs = ['app.log', 'app.log.2027-01-31', 'log.txt', 'querylog.json', 'syslog']
     for (const name of [...logs, 'index.db']) write(name, '1')
+
     expect(await backUp('stream', [() => logs.forEach((name) => write(name, '12'))])).to.include({uploads: 1})
     expect(calls()).to.deep.equal([])
     expect(await backUp('stream', [() => write('index.db', '12')])).to.include({uploads: 2})
@@ -157,8 +162,10 @@ esac`
     it(`reads a recorder's folder once, ${hasContainers ? 'with' : 'without'} containers`, async () => {
       fs.mkdirSync(`${data}/monday`)
       for (const name of ['monday/old.mp4', 'current.mp4', 'deleted.JPG']) write(name, '1')
+
       const record = () => {
         for (const name of ['monday', 'deleted.JPG']) fs.rmSync(`${data}/${name}`, {recursive: true})
+
         fs.mkdirSync(`${data}/tuesday`)
         for (const name of ['tuesday/new.mp4', 'current.mp4', 'added.JPG']) write(name, '12')
       }
@@ -215,6 +222,7 @@ esac`
       write('download', text)
       fs.truncateSync(`${data}/download`, 5 * 2 ** 30)
     }
+
     write('index', '0')
     const {uploads, value, warnings} = await backUp('fileSet', [change('1'), change('22')])
     expect([uploads, value['index']]).to.deep.equal([2, '1'])
@@ -225,7 +233,9 @@ esac`
 
   it('pauses a container only if one of its mounts has changing files', async () => {
     for (const folder of ['db', 'index']) fs.mkdirSync(`${data}/${folder}`)
+
     for (const name of ['db/page', 'index/segment']) write(name, '0')
+
     installDocker('true', `${data}/db`)
     await backUp('stream', [() => write('index/segment', '1')])
     expect(calls()).to.deep.equal([])
@@ -236,6 +246,7 @@ esac`
   it('names a file that still changed during the last attempt', async () => {
     const names = ['a', 'b', 'c']
     for (const name of names) writeLarge(name, '1')
+
     const changes = names.map((name) => () => writeLarge(name, '2'))
     expect((await backUp('stream', changes)).warnings).to.deep.equal([
       `possibly inconsistent files, which kept changing during the backup: ${data}/c`,

@@ -44,6 +44,7 @@ function payloadOf(archive: Buffer, failures: readonly (Failure | undefined)[] =
 function forgedArchive(entries: readonly Entry[]): Promise<Buffer> {
   const tar = pack()
   for (const header of entries) tar.entry(header, header.type === undefined ? 'forged' : '')
+
   tar.finalize()
   return buffer(tar)
 }
@@ -111,6 +112,7 @@ describe('file restorer', () => {
       fs.writeFileSync(path.join(folder, 'half.jpg'), '')
       return errAsync(DAMAGE)
     }
+
     const failed = await setUp({...payloadOf(archive), snapshot: {files: {extract}} as never}, {target}).failure()
     expect(failed.hint).to.contain(`The readable data was restored to ${target}`)
     expect(fs.readdirSync(target)).to.deep.equal(['half.jpg'])
@@ -166,6 +168,7 @@ describe('file restorer', () => {
       received.push({folder, text: fs.readFileSync(folder + cat, 'utf8')})
       return ok()
     }
+
     const backup = {...BACKUP, run: randomBytes(4).toString('hex')}
     expect(await setUp(payloadOf(archive, [DAMAGE]), {backup}, {putBack}).failure()).to.deep.equal(DAMAGE)
     expect((await setUp(payloadOf(archive), {backup}, {putBack}).restore()).isOk()).to.equal(true)

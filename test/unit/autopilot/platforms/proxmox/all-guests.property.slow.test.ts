@@ -61,6 +61,7 @@ async function refresh(
   for (const service of settings.services) {
     if (!catalog.hasReplicas(service.name)) catalog.save(primaryTarget(settings, service), {receipt, observations: []})
   }
+
   return settings.services
 }
 
@@ -130,12 +131,15 @@ describe('guests: all', () => {
         const serviceNames = services.map(({name}) => name)
         expect(serviceNames).to.deep.equal([...new Set(serviceNames)])
         for (const name of serviceNames) expect(name).to.match(/^[A-Za-z\d][\w.-]*$/)
+
         const known = records.state.guests()
         for (const {identity, isOffline, name, template, type, vmid} of guests) {
           if (template) continue
+
           const entries = known.filter((entry) => entry.vmid === vmid && entry.type === type)
           const lastName = isOffline ? entries.find(({isGone}) => !isGone)?.name : name
           if (vmid === 104 || lastName === 'skip') continue
+
           // The config file itself can select one guest twice: by its VMID, and by its name.
           const isListedTwice = vmid === 100 && name === 'db' && own.some((service) => service.name === 'web')
           const found = servicesOf(vmid, services, guests)

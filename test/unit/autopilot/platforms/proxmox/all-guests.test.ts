@@ -48,6 +48,7 @@ describe('the guests of the cluster as services', () => {
     const known = (await new AllGuests(autopilot).refresh(ok(pve)))._unsafeUnwrap()
     return known.map((knownGuest: KnownGuest) => `${knownGuest.service}${knownGuest.isGone ? ' gone' : ''}`)
   }
+
   function backUp(service: string): void {
     const target = primaryTarget(DEFAULTS, serviceNamed(service))
     const at = autopilot.timing.now()

@@ -80,6 +80,7 @@ describe('test guests', () => {
       const guests = new TestGuests(pve, {vmids: {first: 900, last: 909}}, {...access, ssh})
       return guests.execute(guest(900, [], {type: 'lxc'}), 'id', 10_000)
     }
+
     expect((await execute(true))._unsafeUnwrap()).to.equal('pct exec 900 -- /bin/sh -c id')
     expect((await execute(false))._unsafeUnwrapErr().kind).to.equal('not-supported')
   })
@@ -138,6 +139,7 @@ describe('test guests', () => {
       )
       return `${seen} (${(pve.clock.now() - begun) / 1000} s)`
     }
+
     expect(await watch('Debian GNU/Linux 13 db ttyS0\r\n\r\ndb login: ')).to.equal('login on the serial console (0 s)')
     expect(await watch('')).to.equal('no guest agent answered and no login prompt appeared within 10m (600 s)')
     expect(await watch('Kernel panic - not syncing')).to.equal(
@@ -171,6 +173,7 @@ describe('test guests', () => {
       pve.stub(ConfigService).plan.callsFake(() => errAsync(failure('usage', 'gpu0 is read-only')))
       return guests.isolate(guest(900))
     }
+
     const refused = (await isolate(['gpu1']))._unsafeUnwrapErr()
     expect(refused.message).to.contain('gpu0 is read-only')
     expect(refused.details?.['unknownKeys']).to.deep.equal(['gpu0'])

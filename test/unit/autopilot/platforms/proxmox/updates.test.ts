@@ -40,6 +40,7 @@ describe('snapshots before updates', () => {
       const apply = () => (did.push(what), failed === undefined ? okAsync(result) : errAsync(failed))
       return okAsync(makePlan({preview: {}, apply})) as never
     }
+
     pve.stub(GuestService).find.callsFake((_type, name) => (did.push(`find ${name}`), okAsync(guest)))
     pve.stub(SnapshotService).of.callsFake(() => okAsync({set: {snapshots, running: true}} as never))
     pve.stub(SnapshotCreateService).plan.callsFake((_guest, {name, ram}) => plan(`create ${name} ${ram}`))

@@ -16,6 +16,7 @@ describe('single files and folders of an archive', () => {
     lab = await FileLab.create()
     lab.backup = {compression: 'gzip'}
     for (const name of ['cat.jpg', 'trip/1.jpg', 'trip/day/2.jpg']) lab.write(name, 'photo')
+
     await succeeded(lab.backUp())
   })
   afterEach(() => lab.remove())
@@ -34,11 +35,13 @@ describe('single files and folders of an archive', () => {
     for (const wanted of [path.join(lab.source, 'cat.jpg'), lab.source]) {
       expect((await failed(lab.restorePath(wanted))).message).to.contain('outside of the folders of photos')
     }
+
     expect(fs.readFileSync(path.join(lab.source, 'cat.jpg'), 'utf8')).to.equal('today')
   })
 
   it('a database that is restored in place takes its journals aside with it', async () => {
     for (const name of ['trip-journal', 'cat.jpg-wal', 'cat.jpg-shm', 'dog.jpg']) lab.write(name, 'new')
+
     await succeeded(lab.restorePath('trip'))
     await succeeded(lab.restorePath('cat.jpg'))
     expect(fs.readdirSync(lab.source)).to.have.members(['cat.jpg', 'dog.jpg', 'trip', 'trip-journal'])

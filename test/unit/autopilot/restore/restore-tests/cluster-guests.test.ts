@@ -86,6 +86,7 @@ describe('the record of backup tests', () => {
       for (const [index, {guest, night, result}] of attempts.entries()) {
         record.add(backupTest({...guest, result, backup: backup(400 - 24 * night), testedAt: hoursAgo(40 - index)}))
       }
+
       const {audit, dashboard, metrics, report, status} = await outputsOf(record)
 
       for (const {name, vmid} of GUESTS) {
@@ -130,6 +131,7 @@ describe('the record of backup tests', () => {
         await lab.autopilot.part(BackupRuns).start(lab.settings.services, RUN_OPTIONS)
         lab.clock.advance(HOUR_MS)
       }
+
       await backUp()
       const testRecord = newRecord()
       const alerts: Alert[] = []
@@ -163,6 +165,7 @@ describe('the record of backup tests', () => {
         reviewTests(autopilot)
         return alerts.length
       }
+
       expect([0, 56, 1, 100].map((days) => alertsAfter(days))).to.deep.equal([0, 0, 1, 1])
       expect(alerts[0]).to.include({event: 'restore_test_overdue', body: 'no backup was tested for 56 days: no space'})
     })

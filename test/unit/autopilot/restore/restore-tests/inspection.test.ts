@@ -107,6 +107,7 @@ describe('isolation of restored containers', () => {
       const HostConfig = {NetworkMode: 'none', IpcMode: 'private', LogConfig: {Type: 'json-file'}, ...host}
       return isolationBreach([{Id: '1', Name: '/web', HostConfig, Mounts: mounts}], new Set(['/restored/data']))
     }
+
     expect(breach({CapAdd: ['CAP_CHOWN']}, [{Type: 'bind', Source: '/restored/data'}])).to.equal(undefined)
     expect(breach({}, [{Type: 'bind', Source: '/run/docker.sock'}])).to.equal(
       'web would mount /run/docker.sock, which is not part of the restored test data',

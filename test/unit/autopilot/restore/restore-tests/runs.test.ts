@@ -251,6 +251,7 @@ describe('restore tests', () => {
       const backup = {id} as Backup
       return evidenceFor(autopilot, photos, [], backup).failedTest(backup) !== undefined
     }
+
     fileList = [{...CAT, sizeBytes: 5}]
     await test(photos)
     expect(['photos-1', 'photos-2'].map(hasFailed)).to.deep.equal([true, false])
@@ -344,6 +345,7 @@ describe('restore tests', () => {
     ] as const) {
       state.addRun(run, kind, [run])
     }
+
     state.startStep('active', 'active')
     guests = new Map(['over', 'active', 'backup', 'elsewhere'].map((run, at) => [900 + at, run]))
     expect((await tests().sweep())._unsafeUnwrap().map(({name}) => name)).to.deep.equal(['g900'])

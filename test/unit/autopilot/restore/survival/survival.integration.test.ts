@@ -71,6 +71,7 @@ function arrange(
       lost: at([storage.storage, ...own, ...storage.lost], storage.storage === 'offsite'),
     }
   }
+
   const isGuest = die.chance(0.6)
   const host = isGuest || die.chance(0.5) ? undefined : die.pick(['attic', 'pve2'])
   const service: ServiceSettings = {
@@ -184,6 +185,7 @@ describe('surviving backups after a loss', () => {
       const settings = {...DEFAULTS, copies, services: all.map(({service}) => service)}
       const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
       for (const {stored} of all) for (const {id, key, time} of stored) store(autopilot, key, {id, time: time ?? 0})
+
       const names = new Set(
         all.flatMap(({itself, stored}) => [...itself.lost, ...stored.flatMap(({lost}) => [...lost])]),
       )
@@ -252,6 +254,7 @@ describe('surviving backups after a loss', () => {
       const [photos] = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
       return [photos?.isThere, photos?.place]
     }
+
     expect(await left('ceph')).to.deep.equal([false, 'nas'])
     expect(await left('tank')).to.deep.equal([true, 'backup'])
     expect(await left('pve2', 'db.lan')).to.deep.equal([true, 'backup'])
@@ -346,6 +349,7 @@ describe('surviving backups after a loss', () => {
     const copies = [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     for (const target of ['photos', 'photos@usb']) store(autopilot, target)
+
     const [left] = (await new Survival(autopilot).after(services, THIS_MACHINE))._unsafeUnwrap()
     expect(left).to.deep.equal({
       service: 'photos',
@@ -387,6 +391,7 @@ describe('surviving backups after a loss', () => {
       it(`a copy on ${disk} does not survive`, async () => {
         const autopilot = await withUsbCopy(device, paths && [...paths])
         for (const lost of [THIS_MACHINE, HOME]) expect(await survivor(autopilot, lost)).to.include({state: 'problem'})
+
         expect(await new Survival(autopilot).unprotected(autopilot.settings.services)).to.deep.equal([
           {service: 'photos', lost: THIS_MACHINE},
         ])

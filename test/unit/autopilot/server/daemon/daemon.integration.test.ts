@@ -69,12 +69,14 @@ describe('the daemon', () => {
   const sleep = (milliseconds: number, signal?: AbortSignal): Promise<void> =>
     new Promise((resolve) => {
       if (signal?.aborted === true) return resolve()
+
       const timer = clock.setTimeout(end, milliseconds)
       function end(): void {
         clock.clearTimeout(timer)
         signal?.removeEventListener('abort', end)
         resolve()
       }
+
       signal?.addEventListener('abort', end)
     })
 
@@ -168,6 +170,7 @@ describe('the daemon', () => {
       next = undefined
       return found
     }
+
     void daemon({}, changed).run(stop.signal)
     await clock.tickAsync(4 * HOUR_MS)
     next = autopilotWith({backup: {schedule: '10:00'} as AutopilotSettings['backup'], services: [service('new')]})
@@ -247,6 +250,7 @@ describe('the daemon', () => {
     stop.abort()
     await clock.runAllAsync()
     for (const connection of [database, other]) connection.close()
+
     fs.rmSync(folder, {recursive: true})
   })
 
@@ -372,6 +376,7 @@ describe('the daemon', () => {
     await clock.tickAsync(0)
     const result = {...monitored('service', 'db'), state: 'up', since: START, count: 0} as const
     for (const checkedAt of [START, START + 1]) health.add([{...result, checkedAt}], checkedAt, {mayWait: true})
+
     expect(health.checks('db', 10)).to.have.length(1)
     stop.abort()
     await clock.tickAsync(0)
@@ -386,6 +391,7 @@ describe('the daemon', () => {
       checked.push(`${(Date.now() - START) / 1000}s ${services.map(({name}) => name).join(' ')}`)
       return []
     }
+
     let intervalMs = 60_000
     const services = ['a', 'b', 'c'].map((name) => ({name, dependsOn: [], checks: []}))
     const monitoring = (): AutopilotSettings['monitoring'] =>

@@ -161,6 +161,7 @@ describe('pages of the dashboard', () => {
     for (const target of copyTargets(SETTINGS, SETTINGS.services)) {
       autopilot.catalog.recordScan(target, {message: '/mnt/usb is not mounted', isOffline: true})
     }
+
     observe(monitored('service', 'db'), {state: 'down', problem: 'db.lan answered 502'})
     const page = await get('/')
     expect(page).to.contain('Copy destination usb is offline').and.contain('db.lan answered 502')
@@ -173,6 +174,7 @@ describe('pages of the dashboard', () => {
     for (const target of copyTargets(SETTINGS, SETTINGS.services)) {
       autopilot.catalog.recordScan(target, {message: '/mnt/usb is not mounted', isOffline: true})
     }
+
     const db = monitored('service', 'db')
     const lab = monitored('service', 'lab')
     const titles = async () => (await get('/')).match(/db is down|2 services: timeout|usb is offline/g)
@@ -234,6 +236,7 @@ describe('pages of the dashboard', () => {
     start({...SETTINGS, services: SETTINGS.services.map((service) => ({...service, update}))})
     expect(await get('/')).not.to.contain('/do/update')
     for (const {name} of GUESTS) autopilot.state.putUpdates(name, [{name: 'curl'}])
+
     expect((await get('/')).match(/[\w/]+\/do\/update/g)).to.deep.equal(['/services/db/do/update'])
     expect((await buttonsOf('db'))[0]).to.equal('primary Update')
     saved = SETTINGS
@@ -266,6 +269,7 @@ describe('pages of the dashboard', () => {
     expect(batchScans.callCount).to.equal(1)
     ;(autopilot.timing as FakeClock).advance(HOUR_MS)
     for (const path of ['/backups', '/services/db', '/api/v1/services']) await get(path)
+
     expect(batchScans.callCount).to.equal(1)
   })
 
@@ -310,6 +314,7 @@ describe('pages of the dashboard', () => {
     for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service))) {
       autopilot.catalog.save(target, {receipt, observations: []})
     }
+
     await get('/backups')
     await new Promise(setImmediate)
     expect(await get('/backups')).to.contain('Uses about 2 GiB. Forecast: up to 2 GiB')
@@ -356,6 +361,7 @@ describe('pages of the dashboard', () => {
     const text = 'the disk is full\nTo retry: homelab autopilot backup run db'
     const alert = {id: '1', event: 'backup_failed', severity: 'critical', service: 'db', text, createdAt: NOW} as const
     for (const channel of ['phone', 'mail']) autopilot.state.messages.add(alert, channel)
+
     autopilot.state.messages.update('mail', ['1'], {sentAt: NOW})
     const page = await get('/alerts')
     expect(page.match(/<a href="\/services\/db">db: backup failed</g)).to.have.length(1)
@@ -370,6 +376,7 @@ describe('pages of the dashboard', () => {
 
     it('the calendar tells ok, held, damaged, missing and expired backups apart', () => {
       for (const daysAgo of [7, 6, 2, 1, 0]) recordRun('backup', night(daysAgo))
+
       recordRun('backup', night(4), 'failed')
       recordRun('backup', night(0) - HOUR_MS, 'failed')
       store(night(6))
@@ -391,6 +398,7 @@ describe('pages of the dashboard', () => {
 
     it('the calendar does not mark the gaps between retained backups as missing after the state database was rebuilt', () => {
       for (const daysAgo of [4, 1]) store(night(daysAgo))
+
       expect(lastDays(5)).to.equal('ok none none ok missing')
     })
 

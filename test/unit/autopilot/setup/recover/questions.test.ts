@@ -22,11 +22,13 @@ describe('the backup folders that recover offers', () => {
 
   it('offers only the disks that have a backup folder, at the top or directly below it', async () => {
     for (const file of ['top/.homelab-backups', 'usb/copies/.homelab-backups', 'music/song']) folder.write(file, '')
+
     expect(await offered('top', 'music', 'usb')).to.deep.equal([at('top'), at('usb/copies')])
   })
 
   it("offers another user's private backup folder, but no other private folder", async () => {
     for (const name of ['homelab-backups', 'lost+found']) folder.write(`usb/${name}/file`, '')
+
     sinon.stub(fs, 'accessSync').throws(Object.assign(new Error('permission denied'), {code: 'EACCES'}))
     expect(await offered('usb')).to.deep.equal([at('usb/homelab-backups')])
   })

@@ -86,10 +86,12 @@ describe('node upgrade steps', () => {
     const [first] = (await runs().resume(run, options))._unsafeUnwrap().results
     return first!.ok ? first!.value : first!.error
   }
+
   const plan = (rules = RULES): string => {
     clock.advance(1000)
     return runs().planWith(['pve1'], rules)
   }
+
   const upgrade = (rules = RULES) => resume(plan(rules))
 
   it('a node upgrade migrates the guests, installs, reboots and migrates them back', async () => {

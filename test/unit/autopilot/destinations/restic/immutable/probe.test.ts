@@ -35,6 +35,7 @@ describe('the deletion probe of a restic repository', () => {
       if (refusal !== undefined) return void response.writeHead(refusal).end()
       if (action === 'delete') files.delete(url)
       else if (action !== 'read') files.set(url, body)
+
       response.end(files.get(url))
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -72,6 +73,7 @@ describe('the deletion probe of a restic repository', () => {
     it(`takes neither a wrong login nor an error of a ${protocol} server as a proof`, async () => {
       await probe(protocol, appendOnly)
       for (const status of [301, 401, 403, 500]) expect(await probe(protocol, () => status)).to.match(/^failed/)
+
       expect(await probe(protocol, (action, file) => appendOnly(action, file) && 503)).to.match(/^failed/)
     })
   }
@@ -107,6 +109,7 @@ describe('a program with guarded input', () => {
         const guard = guardInput({command: 'sh', args: ['-c', script, saved]})._unsafeUnwrap()
         const {ended, process: child} = new Programs(process.env).start(guard.program)
         if (isConfirmed) guard.confirm()
+
         child.stdin.end('data\n')
         const {code} = await ended
         const wasSaved = fs.existsSync(saved)

@@ -94,6 +94,7 @@ describe('the paths that a restore of a Docker service replaces', () => {
     for (const path of ['/data', '/data/app', '/data/app/inbox']) {
       expect(choose(['/data/app'], {}, neighbor(path))).to.contain('other running containers write to it (other)')
     }
+
     expect(choose(['/data'], {}, {...neighbor('/data'), exclude: ['/data']})).to.deep.include({kept: ['/data']})
   })
 

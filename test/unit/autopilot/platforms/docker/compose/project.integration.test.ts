@@ -56,6 +56,7 @@ describe('a Compose project', () => {
     for (const [name, script] of Object.entries(scripts)) {
       fs.writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, {mode: 0o755})
     }
+
     return new Programs({...process.env, PATH: `${at('bin')}:/usr/bin:/bin`})
   }
 
@@ -75,6 +76,7 @@ describe('a Compose project', () => {
     for (const name of ['project/inside', 'volume', 'media', 'device', 'anonymous']) {
       fs.mkdirSync(at(name), {recursive: true})
     }
+
     fs.symlinkSync('media', at('link'))
     fs.writeFileSync(at('config'), CONFIG.replaceAll('FOLDER', folder))
   })
@@ -125,7 +127,9 @@ describe('a Compose project', () => {
       'db.env': '',
     }
     for (const name of ['git', 'more', 'old']) fs.mkdirSync(at(name))
+
     for (const [name, text] of Object.entries(texts)) fs.writeFileSync(at(name), text)
+
     fs.symlinkSync('../git/compose.yml', at('project/compose.yml'))
     const mounts = [{Type: 'bind', Source: at('old')}]
     const labels = {

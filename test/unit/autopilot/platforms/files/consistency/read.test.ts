@@ -20,6 +20,7 @@ describe('a source that changes while it is read', () => {
   beforeEach(() => {
     home = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-disturbed-')))
     for (const folder of ['bin', 'srv/photos/2019']) fs.mkdirSync(at(folder), {recursive: true})
+
     fs.writeFileSync(at('srv/photos/2019/cat.jpg'), 'purr')
     fs.symlinkSync(at('srv'), at('link'))
   })

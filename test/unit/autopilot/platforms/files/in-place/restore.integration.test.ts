@@ -52,6 +52,7 @@ describe('restores in place', () => {
     lab.service = {...lab.service, exclude: ['*.tmp']}
     await backUp()
     for (const name of ['cat.jpg', 'new/1.jpg', 'new/2.jpg', 'a.tmp']) lab.write(name, 'edited')
+
     const [from] = await succeeded(lab.list())
     const runs = lab.open().part(RestoreRuns)
     const {text} = await succeeded(runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
@@ -68,6 +69,7 @@ describe('restores in place', () => {
     lab.service = {...lab.service, exclude: ['*.tmp', '*-wal']}
     const backup = await backUp()
     for (const name of ['new/deep/a.tmp', 'new/deep/b', 'new/c', 'cat.jpg-wal', 'other-wal']) lab.write(name, 'new')
+
     await succeeded(lab.restore(backup))
     expect(names()).to.have.members(['/cat.jpg', '/dog.jpg', '/new/deep/a.tmp', '/other-wal'])
   })
@@ -104,8 +106,10 @@ describe('restores in place', () => {
     it('a destination that is newer than the backup survives a restore and its undo', async () => {
       const backup = await backUp()
       for (const name of ['.homelab-backups', ARCHIVE, '../other']) lab.write(`new/first/${name}`, 'x')
+
       await succeeded(lab.restore(backup))
       for (const name of ['.homelab-backups', ARCHIVE]) lab.write(`second/${name}`, 'x')
+
       expect(names()).to.include(`/new/first/${ARCHIVE}`).and.not.include('/new/other')
       await succeeded(lab.undo())
       expect(names()).to.include.members([`/new/first/${ARCHIVE}`, `/second/${ARCHIVE}`, '/new/other'])
@@ -115,6 +119,7 @@ describe('restores in place', () => {
       for (const name of ['.homelab-backups', ARCHIVE]) {
         for (const folder of ['.', 'usb']) lab.write(`${folder}/${name}`, 'x')
       }
+
       lab.write('usb/letter', 'x')
       const {backup, leftOut} = await succeeded(lab.backUp())
       expect(leftOut?.map(({name}) => name)).to.deep.equal([path.join(lab.source, 'usb/letter')])

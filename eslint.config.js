@@ -1,9 +1,7 @@
 import {fileURLToPath} from 'node:url'
-
 import parser from '@typescript-eslint/parser'
-import {defineConfig} from 'eslint/config'
 import boundaries from 'eslint-plugin-boundaries'
-
+import {defineConfig} from 'eslint/config'
 import {houseRules} from './scripts/lint/rules.mjs'
 
 const noEnum = {message: 'Use a union of string literals.', selector: 'TSEnumDeclaration'}

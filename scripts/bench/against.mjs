@@ -2,6 +2,7 @@
  * Runs `vm list` alternately with this build and an older commit. Background load affects both equally, so the ratio is
  * meaningful on a busy machine too.
  */
+
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'

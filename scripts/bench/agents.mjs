@@ -1,11 +1,11 @@
 /** Measures what hung guest agents cost `doctor` and the daemon. The simulator runs in real time. */
+
 import {execFile, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
-
 import {startCountedCluster} from './counted-cluster.mjs'
 
 const VMS = 100

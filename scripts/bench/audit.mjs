@@ -1,9 +1,9 @@
 /** Measures `backup audit` on a large, healthy cluster. */
+
 import {execFile} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {promisify} from 'node:util'
-
 import {startCountedCluster} from './counted-cluster.mjs'
 
 const GUESTS = 200

@@ -1,4 +1,5 @@
 /** Measures what backups cost, and prints the table of docs/concepts/backup-cost.md. */
+
 import {execFileSync} from 'node:child_process'
 import {apiRequests, daemonWrites} from './cluster.mjs'
 import * as files from './files.mjs'

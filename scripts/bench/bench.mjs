@@ -21,6 +21,7 @@
  * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`.
  * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are removed from the environment, because they slow down the start of every Node process.
  */
+
 import {spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -28,20 +29,19 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 import {parse, stringify} from 'yaml'
-
 import {benchAgainst} from './against.mjs'
 import {AGENT_TARGETS, benchAgents} from './agents.mjs'
 import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
+import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
 import {benchChanges} from './changes.mjs'
+import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
 import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
+import {certificate, recordingProxy, serve} from './servers.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchTasks, TASK_TARGETS} from './tasks.mjs'
 import {benchTransfer} from './transfer.mjs'
 import {benchUpload} from './upload.mjs'
-import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
-import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
-import {certificate, recordingProxy, serve} from './servers.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const homelab = path.join(root, 'bin/run.js')

@@ -1,4 +1,5 @@
 /** Measures the comparison of two backups of a million files. Each scenario runs in a process of its own. */
+
 import {execFileSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 

@@ -1,4 +1,5 @@
 /** Scenarios with a simulated cluster. Each takes a function that scales a count, and returns its figures by name. */
+
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'

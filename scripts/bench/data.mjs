@@ -1,4 +1,5 @@
 /** Test data for the backup benchmarks. */
+
 import {createCipheriv, createHash, randomBytes, randomInt, scryptSync} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'

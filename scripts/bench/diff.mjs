@@ -1,7 +1,7 @@
 /** Counts the requests of `diff` for a cluster of 200 guests. */
+
 import {execFile} from 'node:child_process'
 import {promisify} from 'node:util'
-
 import {startCountedCluster} from './counted-cluster.mjs'
 
 const GUESTS = 200

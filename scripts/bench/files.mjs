@@ -1,4 +1,5 @@
 /** Scenarios for backups of files. Each takes a function that scales a count, and returns its figures by name. */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {FILES_PER_FOLDER, makeTree, photos, smallFiles, withCheapKey} from './data.mjs'

@@ -1,4 +1,5 @@
 /** A temporary installation of the autopilot, whose programs count what they do. */
+
 import {execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'

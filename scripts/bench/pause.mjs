@@ -1,4 +1,5 @@
 /** Measures how long a backup pauses a container that keeps writing 10 MB. Needs root and Docker. */
+
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'

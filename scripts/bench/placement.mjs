@@ -6,6 +6,7 @@
  *
  * `npm run bench` prints it, too. `--check` exits 1 when a target is missed.
  */
+
 import {spawnSync} from 'node:child_process'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'

@@ -1,11 +1,12 @@
 /** Servers on loopback that count what the benchmarks measure. */
+
 import 'reflect-metadata'
-import * as x509 from '@peculiar/x509'
 import {webcrypto, X509Certificate} from 'node:crypto'
 import {once} from 'node:events'
 import http from 'node:http'
 import https from 'node:https'
 import {buffer} from 'node:stream/consumers'
+import * as x509 from '@peculiar/x509'
 
 /** Returns a self-signed certificate for 127.0.0.1, with its key and fingerprint. */
 export async function certificate() {

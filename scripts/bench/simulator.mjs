@@ -6,6 +6,7 @@
  * `npm run bench` prints it, too. The client runs in a process of its own. Requests are told per second of wall-clock time and per second the server's own processor
  * worked: the second does not depend on what else the machine does. `--check` exits 1 when a target is missed.
  */
+
 import {spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import https from 'node:https'

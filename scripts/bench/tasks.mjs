@@ -1,7 +1,7 @@
 /** Measures how long the client keeps waiting after a task has ended. The tasks run in real time. */
+
 import {execFile} from 'node:child_process'
 import {promisify} from 'node:util'
-
 import {startCountedCluster} from './counted-cluster.mjs'
 
 const TASKS = 24

@@ -1,4 +1,5 @@
 /** Compares `backup download` and `backup upload` with scp and sha256sum at both ends, over OpenSSH on loopback. */
+
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'

@@ -4,6 +4,7 @@
  *
  *     node scripts/bench/upload.mjs [--rounds N]      alone; `npm run bench` does it at its end
  */
+
 import {spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'

@@ -7,12 +7,12 @@
  *     node scripts/build/build.mjs --force    always builds, as releases do
  *     node scripts/build/build.mjs --types    always builds, with the declarations of homelab/simulator (also `npm pack`)
  */
+
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import {createRequire} from 'node:module'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
 import {bundle} from './bundle.mjs'
 import {NOTICES_FILE, noticesOf} from './notices.mjs'
 import {writeReference} from './reference.mjs'

@@ -2,6 +2,7 @@
  * Removes or defers unused parts of dependencies to speed up startup. Every rule names the package whose import it
  * changes, and the build fails if a rule no longer matches.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'

@@ -1,10 +1,10 @@
 /** The esbuild configuration, and checks of the contents of dist. */
-import * as esbuild from 'esbuild'
+
 import fs from 'node:fs'
 import {builtinModules} from 'node:module'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import * as esbuild from 'esbuild'
 import {bundleDiet} from './bundle-diet.mjs'
 import {commonJs} from './common-js.mjs'
 import {namedExports} from './named-exports.mjs'

@@ -2,10 +2,11 @@
  * Writes the program as CommonJS. esbuild shares chunks between entries only as ES modules, but Node starts CommonJS faster, and `src/cli/process/code-cache.ts`
  * can keep the compiled code.
  */
-import * as esbuild from 'esbuild'
+
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import * as esbuild from 'esbuild'
 
 const URL_OF_FILE = '__fileUrl'
 

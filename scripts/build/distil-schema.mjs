@@ -9,6 +9,7 @@
  * type. The output is sorted, so the same input gives the same bytes. Without a full description of a version,
  * `schema-<version>-changes.json` is merged into the version before it.
  */
+
 import {existsSync, readFileSync, writeFileSync} from 'node:fs'
 import {join} from 'node:path'
 import {gunzipSync, gzipSync} from 'node:zlib'

@@ -2,6 +2,7 @@
  * `const {parse} = await import('yaml')` works in Node although the package is CommonJS: Node looks for the names. A bundle gives `default` alone; this
  * plugin puts the names back, so that the sources mean the same with and without a build.
  */
+
 import fs from 'node:fs'
 import {pathToFileURL} from 'node:url'
 

@@ -2,9 +2,9 @@
  * The license notices of the code that homelab contains, whose terms require distributing them. `licenses/` has the texts
  * that the packages do not include.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {BUN} from '../release/bun-runtime.mjs'
 import {bundledPackages, INSIDE_JQ_WASM} from './sbom.mjs'
 

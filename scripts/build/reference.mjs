@@ -1,4 +1,5 @@
 /** The reference of all commands, as man pages and as one HTML page. Each command has the sections that its `--help` prints. */
+
 import fs from 'node:fs'
 import {createRequire} from 'node:module'
 import path from 'node:path'

@@ -2,9 +2,9 @@
  * The software bill of materials (https://cyclonedx.org/docs/1.6/json/). Scanners cannot recognize the libraries
  * in a bundle without it. It has no timestamp or serial number, so that a release stays reproducible.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {BUN, RUNTIMES} from '../release/bun-runtime.mjs'
 
 const PACKAGE_FOLDER = /^((?:[^:]*\/)?node_modules\/(?:@[^/]+\/)?[^/]+)\//

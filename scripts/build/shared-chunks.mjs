@@ -3,6 +3,7 @@
  * share code, which gives dozens of tiny files. This plugin adds the modules that `vm list` loads to every command, so
  * that they end up in one chunk.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
 

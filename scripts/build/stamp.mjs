@@ -1,4 +1,5 @@
 /** Tells whether the build is current. It compares contents, because Git and editors also set modification times. */
+
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'

@@ -2,6 +2,7 @@
  * Backups, an alert, the dashboard and a recovery after a fire, in at most 100 lines of an 80-column terminal.
  * With `--dashboard`, the demo pauses so that you can open the dashboard.
  */
+
 import {execFileSync} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'

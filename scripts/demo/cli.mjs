@@ -1,4 +1,5 @@
 /** `npm run demo`: the everyday commands, in at most 50 lines of an 80-column terminal. */
+
 import {capture, finished, homelab, print, runDemo, show, start} from './session.mjs'
 
 const NEXT_STEPS = `npm run demo:autopilot  # backups, alerts and a recovery after a fire

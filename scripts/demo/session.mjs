@@ -1,4 +1,5 @@
 /** What both demos share: a temporary configuration, a simulated three-node cluster, and ways to run `homelab`. */
+
 import {execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'

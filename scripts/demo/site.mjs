@@ -1,4 +1,5 @@
 /** The two sites of the autopilot demo: a simulated server with a NAS, and a laptop that is logged in to it. */
+
 import fs from 'node:fs'
 import {delimiter, join} from 'node:path'
 import {env, folder} from './session.mjs'

@@ -1,8 +1,7 @@
 /** The reference of the autopilot config file. */
+
 import {createRequire} from 'node:module'
-
 import {stringify} from 'yaml'
-
 import {keySections, pickKeys} from './keys.mjs'
 import {code, codeBlock, prose, table} from './markdown.mjs'
 

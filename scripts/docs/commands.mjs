@@ -1,8 +1,8 @@
 /** The reference of the command line: commands, exit codes and environment variables. */
+
 import fs from 'node:fs'
 import {createRequire} from 'node:module'
 import path from 'node:path'
-
 import {FILES, pagesOf, VARIABLES} from '../build/reference.mjs'
 import {anchor, code, codeBlock, prose, table} from './markdown.mjs'
 

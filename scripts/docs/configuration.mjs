@@ -1,6 +1,6 @@
 /** The reference and the JSON Schema of config.yaml. */
-import {createRequire} from 'node:module'
 
+import {createRequire} from 'node:module'
 import {keySections} from './keys.mjs'
 import {codeBlock} from './markdown.mjs'
 

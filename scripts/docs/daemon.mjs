@@ -1,6 +1,6 @@
 /** The reference of the HTTP API and the metrics of `homelab autopilot serve`. A test compares the routes with those of the server. */
-import {createRequire} from 'node:module'
 
+import {createRequire} from 'node:module'
 import {anchor, code, codeBlock, table} from './markdown.mjs'
 
 const require = createRequire(import.meta.url)

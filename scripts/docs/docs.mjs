@@ -1,8 +1,8 @@
 /** Generates docs/reference/ and the JSON Schemas in docs/. Run it with `npm run docs`, which builds first. */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
 import {autopilotPage} from './autopilot.mjs'
 import {commandPages, environmentPage, exitCodesPage, readBuild} from './commands.mjs'
 import {configurationJsonSchema, configurationPage} from './configuration.mjs'

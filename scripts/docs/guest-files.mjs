@@ -1,6 +1,6 @@
 /** The reference and the JSON Schemas of guest files. Most keys are flags of `create` and share their descriptions. */
-import {createRequire} from 'node:module'
 
+import {createRequire} from 'node:module'
 import {keyTable} from './keys.mjs'
 import {codeBlock} from './markdown.mjs'
 

@@ -1,6 +1,6 @@
 /** Renders the keys of a JSON Schema: one table per map, with links to the tables of nested maps. */
-import {stringify} from 'yaml'
 
+import {stringify} from 'yaml'
 import {anchor, code, prose, table} from './markdown.mjs'
 
 /** A default that is not a fixed value is the last sentence of the description (see `described`). */

@@ -1,6 +1,6 @@
 /** The reference and the JSON Schema of resource files, from the formats of all kinds. */
-import {createRequire} from 'node:module'
 
+import {createRequire} from 'node:module'
 import {keySections} from './keys.mjs'
 import {code, table} from './markdown.mjs'
 

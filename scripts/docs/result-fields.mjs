@@ -2,6 +2,7 @@
  * Generates src/cli/result-fields.json: the JSON fields of the list, show and create commands, from their result types.
  * The compiler needs too long for every build, so `npm run docs` runs this, and the file is committed.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'

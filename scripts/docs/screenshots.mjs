@@ -1,5 +1,5 @@
 /** Records the pictures of the README, `docs/images/*.png`, from the built program and a simulated cluster. Needs Linux, OpenSSH and Chromium. */
-import xterm from '@xterm/headless'
+
 import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -7,6 +7,7 @@ import {createRequire} from 'node:module'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath, pathToFileURL} from 'node:url'
+import xterm from '@xterm/headless'
 import {chromium} from 'playwright-core'
 
 const {demoBackups} = createRequire(import.meta.url)('../../src/simulator/fixtures/demo-backups.ts')

@@ -3,6 +3,7 @@
  * accident, which drops the context of its commands. Checks the given files, or all of src.
  * This is no ESLint rule, because ESLint runs without type information, which keeps it fast on single files.
  */
+
 import path from 'node:path'
 import ts from 'typescript'
 

@@ -3,6 +3,7 @@
  * double cast without a reason, and no command line in a message.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
 

@@ -1,4 +1,5 @@
 /** Downloads Bun, the runtime of the standalone binary, and verifies its checksum. */
+
 import {execSync} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'

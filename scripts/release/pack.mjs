@@ -6,6 +6,7 @@
  *
  *     node scripts/release/pack.mjs DESTINATION
  */
+
 import {execFileSync, execSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'

@@ -3,13 +3,13 @@
  * an SBOM for each, `install.sh`, and notes from the changelog. `SHA256SUMS` lists the files to publish. The build is
  * reproducible. The release workflow sets `REPOSITORY_URL`, from which `install.sh` downloads.
  */
+
 import {execFileSync} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {gzipSync} from 'node:zlib'
-
 import {NOTICES_FILE} from '../build/notices.mjs'
 import {standaloneSbom} from '../build/sbom.mjs'
 import {binaryName, RUNTIMES} from './bun-runtime.mjs'

@@ -5,11 +5,11 @@
  *     node scripts/release/standalone.mjs                `release/homelab` or `homelab.exe`, for this machine
  *     node scripts/release/standalone.mjs linux-amd64    `release/homelab-linux-amd64`; see `RUNTIMES` for the others
  */
+
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
 import {NOTICES_FILE, standaloneNotices} from '../build/notices.mjs'
 import {binaryName, HOST, RUNTIMES, runtimeFor, WINDOWS} from './bun-runtime.mjs'
 

@@ -1,7 +1,7 @@
 /** Finds the files and tests that a change affects. All paths are relative to the repository root, with slashes. */
+
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {importsOf} from '../lint/rules.mjs'
 import {filesOf, ROOT} from './suites.mjs'
 

@@ -4,10 +4,10 @@
  *     npm run check
  *     npm run check -- origin/main    compares with another branch or commit
  */
+
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {affectedBy, affectedTranscripts} from './affected.mjs'
 import {ROOT} from './suites.mjs'
 

@@ -1,9 +1,9 @@
 /** Installs and downloads everything that the system tests need, because they run without a network. */
+
 import {spawnSync} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import {existsSync, readFileSync} from 'node:fs'
 import {fileURLToPath} from 'node:url'
-
 import {HOST, runtimeFor} from '../release/bun-runtime.mjs'
 
 /** Debian packages, by the program or file that shows they are installed. */

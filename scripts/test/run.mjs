@@ -4,11 +4,11 @@
  *     node scripts/test/run.mjs SUITE... [MOCHA OPTIONS]
  *     node scripts/test/run.mjs long [PART...] [MOCHA OPTIONS]
  */
+
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
 import quickRestic from '../../test/system/quick-restic.cjs'
 import {filesOf, PORTABLE, ROOT} from './suites.mjs'
 

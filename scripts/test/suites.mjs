@@ -1,4 +1,5 @@
 /** Assigns each test file to one suite. CONTRIBUTING.md explains the suites. */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'

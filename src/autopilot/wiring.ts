@@ -2,12 +2,13 @@
  * The composition root: the only file that may import every folder. It hands the earlier folders what they need from
  * later ones, so that all other imports point one way.
  */
+
 import type {Wiring} from './core/autopilot.js'
-import {Outbox} from './notifications/outbox.js'
 import {BuiltInDrivers} from './destinations/drivers.js'
-import {isDeployed} from './platforms/proxmox/deployed.js'
+import {Outbox} from './notifications/outbox.js'
 import {readActivity} from './platforms/activity.js'
 import {kindOf} from './platforms/check-kinds.js'
+import {isDeployed} from './platforms/proxmox/deployed.js'
 import {Updaters} from './platforms/updaters.js'
 
 export const WIRING: Wiring = {

@@ -1,5 +1,4 @@
 import type {Command} from '@oclif/core'
-
 import {CachedNames} from './completion/complete.js'
 import {valuesOf} from './completion/values.js'
 import {askQuestions, type Answers, type Choice, type Question} from './terminal/questions.js'

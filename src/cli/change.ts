@@ -1,17 +1,15 @@
+import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../domain/compact.js'
 import {defined} from '../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../domain/failure.js'
 import {nativeScript, type NativeLine} from '../domain/guest/native-command.js'
-import {formatDuration} from '../domain/time/duration.js'
-import {fanOut, successfulValues, targetResult, type TargetResult} from '../services/operation/fan-out.js'
-import type {BaseCommand} from './base-command.js'
-import {failedText, summarizeResults, showResults, type Results} from './output/results.js'
-import {withWorkDone} from './work-done.js'
-import {withWorkLog} from '../repositories/work-log.js'
-
-import {ok, type Result, type ResultAsync} from 'neverthrow'
 import type {TaskReport} from '../domain/task/task.js'
 import {homelab, joinProse, prose, type Prose} from '../domain/text/advice.js'
+import {formatDuration} from '../domain/time/duration.js'
+import {withWorkLog} from '../repositories/work-log.js'
+import {fanOut, successfulValues, targetResult, type TargetResult} from '../services/operation/fan-out.js'
 import type {ApplyOptions, Plan, TaskResult} from '../services/operation/plan.js'
+import type {BaseCommand} from './base-command.js'
 import type {
   confirmFlags,
   dryRunFlag,
@@ -22,7 +20,8 @@ import type {
   warningsFlag,
 } from './flags.js'
 import type {FlagValues} from './list-command.js'
-import {compact} from '../domain/compact.js'
+import {failedText, summarizeResults, showResults, type Results} from './output/results.js'
+import {withWorkDone} from './work-done.js'
 
 /** Flags that commands for changes have in common; each declares those that make sense for it. */
 export type ChangeFlags = Partial<

@@ -3,6 +3,7 @@ import type {Result} from 'neverthrow'
 import type {AppEnvironment} from '../config/locations.js'
 import type {failure, Failure} from '../domain/failure.js'
 import {homelab} from '../domain/text/advice.js'
+import {redactVariables} from '../domain/text/redact.js'
 import type {Typed} from './ask-missing.js'
 import {CommandError} from './command-error.js'
 import {hintsFor} from './connect.js'
@@ -27,7 +28,6 @@ import {misplacedFlag, withSeparatorHint} from './remote-command.js'
 import type {Progress} from './terminal/progress.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {CommandLine} from './usage-errors.js'
-import {redactVariables} from '../domain/text/redact.js'
 
 export type Values = Record<string, unknown>
 

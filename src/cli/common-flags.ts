@@ -1,5 +1,4 @@
 import type {Command} from '@oclif/core'
-
 import {dictionary} from '../domain/dictionary.js'
 
 /** The common flags of commands that have too many for one screen, the most important first. */

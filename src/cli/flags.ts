@@ -1,11 +1,10 @@
 import {Flags} from '@oclif/core'
+import type {Result} from 'neverthrow'
 import {failure, type Failure} from '../domain/failure.js'
 import {parseSize, type SizeUnit} from '../domain/text/size.js'
 import {parseDuration} from '../domain/time/duration.js'
 import {parseMoment, type Moment} from '../domain/time/moment.js'
 import {CommandError} from './command-error.js'
-
-import type {Result} from 'neverthrow'
 
 interface FlagContext {
   readonly name: string

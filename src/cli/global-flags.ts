@@ -1,7 +1,6 @@
 import {Flags, type Interfaces} from '@oclif/core'
-
-import {OUTPUT_FORMATS} from './output/format.js'
 import {textFlag} from './flags.js'
+import {OUTPUT_FORMATS} from './output/format.js'
 
 /** Help group of these flags. `help` omits it, because `help flags` explains them. */
 const GLOBAL_GROUP = 'Global'

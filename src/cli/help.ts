@@ -1,8 +1,7 @@
-import {CommandHelp, Help, type Command, type Interfaces} from '@oclif/core'
 import fs from 'node:fs'
 import path from 'node:path'
 import {stripVTControlCharacters} from 'node:util'
-
+import {CommandHelp, Help, type Command, type Interfaces} from '@oclif/core'
 import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapHelp} from './output/wrap.js'

@@ -1,6 +1,5 @@
 import type {Interfaces} from '@oclif/core'
 import type {Result} from 'neverthrow'
-
 import type {Failure} from '../domain/failure.js'
 import {BaseCommand} from './base-command.js'
 import type {QueryKind} from './command-parser.js'

@@ -1,6 +1,5 @@
-import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
 import net from 'node:net'
-
+import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
 import {splitLeadingContexts} from './leading-context.js'
 import {hasRemoteArguments} from './remote-command.js'
 

@@ -1,8 +1,8 @@
 import {Flags, type Interfaces} from '@oclif/core'
 import type {ContextSettings} from '../config/configuration.js'
 import {creationOn} from '../domain/create/defaults.js'
-import {PLACEMENT_POLICY, type PlacementPolicy} from '../domain/placement/reach.js'
 import type {NodeRequirements} from '../domain/placement/placement.js'
+import {PLACEMENT_POLICY, type PlacementPolicy} from '../domain/placement/reach.js'
 import {countFlag} from './flags.js'
 
 export const memoryCeilingFlag = {

@@ -1,18 +1,17 @@
 import {Flags, type Interfaces} from '@oclif/core'
+import type {Result} from 'neverthrow'
+import type {Failure} from '../domain/failure.js'
 import {HISTORY_SPANS, type HistorySpan} from '../domain/guest/current-status.js'
+import {withWholeSeconds} from '../domain/time/output.js'
 import {fanOut, type TargetResult} from '../services/operation/fan-out.js'
 import {BaseCommand} from './base-command.js'
 import {listFlags} from './flags.js'
 import {globalFlags} from './global-flags.js'
 import {compareCharts, figureLines, type ChartStyle, type Figure, type Point} from './output/chart.js'
+import type {Column} from './output/columns.js'
 import {asPercent} from './output/human.js'
 import {exitCodeOfResults, summarizeResults, targetErrors, type Results} from './output/results.js'
 import {isAsciiOnly} from './output/sparkline.js'
-
-import type {Result} from 'neverthrow'
-import type {Failure} from '../domain/failure.js'
-import type {Column} from './output/columns.js'
-import {withWholeSeconds} from '../domain/time/output.js'
 
 interface Stats<P extends Point = Point> {
   readonly historySpan?: HistorySpan

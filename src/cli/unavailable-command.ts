@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
-import {BaseCommand} from './base-command.js'
 import type {Prose} from '../domain/text/advice.js'
+import {BaseCommand} from './base-command.js'
 
 /** Explains that a command only exists for the other type of guest. */
 export abstract class UnavailableCommand extends BaseCommand {

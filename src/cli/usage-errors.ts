@@ -1,9 +1,9 @@
 import {failure, type Failure} from '../domain/failure.js'
-import {unquotedTimeHint} from '../domain/time/moment.js'
+import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
-import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
+import {unquotedTimeHint} from '../domain/time/moment.js'
 import {CommandError} from './command-error.js'
 import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
 

@@ -1,6 +1,6 @@
 import type {Failure} from '../domain/failure.js'
-import {isCausedByRead, type WorkLog} from '../repositories/work-log.js'
 import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
+import {isCausedByRead, type WorkLog} from '../repositories/work-log.js'
 
 /**
  * Adds what was done, and how to go on, to a failure that a failed read has caused. The kind stays the same.

@@ -1,14 +1,14 @@
+import {TestFiles} from '../cli/backup-test/history.js'
 import {BaseCommand} from '../cli/base-command.js'
 import {findingsText} from '../cli/doctor/text.js'
 import {allContextsFlag, choicesFlag, durationFlag} from '../cli/flags.js'
 import {paintFindings} from '../cli/output/findings.js'
-import {TestFiles} from '../cli/backup-test/history.js'
 import type {CheckedDiagnosis} from '../domain/doctor/finding.js'
 import {EXIT_CODES} from '../domain/failure.js'
 import type {Severity} from '../domain/finding.js'
+import {identifyCluster} from '../services/backup-test/identify.js'
 import type {CheckName} from '../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../services/doctor/doctor.js'
-import {identifyCluster} from '../services/backup-test/identify.js'
 
 interface DoctorReport {
   readonly findings: readonly CheckedDiagnosis[]

@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {BaseCommand} from '../cli/base-command.js'
 import {stateColors} from '../cli/output/render.js'
 import {processStreams} from '../cli/process/raw-streams.js'

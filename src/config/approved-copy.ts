@@ -2,12 +2,12 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result} from 'neverthrow'
-import {digestOf, filesOf} from './autopilot-files.js'
-import {stateFolder, type AppEnvironment} from './locations.js'
-import {approvedDigest} from './project-approval.js'
 import type {ApprovedProject} from '../domain/access/approved-project.js'
 import {failure, type Failure} from '../domain/failure.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
+import {digestOf, filesOf} from './autopilot-files.js'
+import {stateFolder, type AppEnvironment} from './locations.js'
+import {approvedDigest} from './project-approval.js'
 
 /**
  * Number of approved copies to keep. Running jobs still need an older copy, and so does a daemon that has rejected the

@@ -1,6 +1,6 @@
 import type {IgnoreRule} from '../domain/audit/ignore.js'
-import type {SshSettings} from '../domain/shell/ssh-command.js'
 import type {CreationDefaults} from '../domain/create/defaults.js'
+import type {SshSettings} from '../domain/shell/ssh-command.js'
 import type {CloudImage} from '../domain/template/image-catalog.js'
 import type {Secret} from '../domain/text/secret.js'
 

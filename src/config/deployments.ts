@@ -1,12 +1,11 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
+import {fail, type Failure} from '../domain/failure.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import {stateFolder, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
 import {ENVIRONMENT_CONTEXT} from './resolve-context.js'
-import {fail, type Failure} from '../domain/failure.js'
-import {homelab, prose} from '../domain/text/advice.js'
 
 /** A record of the container to which the autopilot was deployed with one of this machine's config files. */
 export interface DeploymentRecord {

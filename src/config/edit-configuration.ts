@@ -2,14 +2,13 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, errAsync, ok, type Result, type ResultAsync} from 'neverthrow'
 import {type Document, parseDocument} from 'yaml'
-
 import {failure, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
-import {parseText} from './format/parse-text.js'
-import {configurationFailure} from './problem.js'
 import {guardFile} from './file-guard.js'
-import type {AppEnvironment} from './locations.js'
 import {withFileLock} from './file-lock.js'
+import {parseText} from './format/parse-text.js'
+import type {AppEnvironment} from './locations.js'
+import {configurationFailure} from './problem.js'
 import {mayBeInUse, replaceFile} from './replace-file.js'
 
 /** Changes a YAML document in place. If it returns a failure, the file is not written. */

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {runOn} from '../domain/text/advice.js'
 import type {ConfigProblem} from './problem.js'
 

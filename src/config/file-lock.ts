@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../domain/failure.js'
 import {awakeTime, systemClock} from '../domain/time/clock.js'
 import {until} from '../domain/time/until.js'

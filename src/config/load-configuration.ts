@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-
 import type {CreationDefaults} from '../domain/create/defaults.js'
 import type {Failure} from '../domain/failure.js'
 import {holdsSecret, type Configuration, type ContextSettings, type FileSettings} from './configuration.js'

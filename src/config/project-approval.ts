@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../domain/failure.js'
 import type {FileSettings, UnapprovedFile} from './configuration.js'
 import {guardFile} from './file-guard.js'

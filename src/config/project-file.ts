@@ -3,7 +3,6 @@ import path from 'node:path'
 import type {CosmiconfigResult, OptionsSync} from 'cosmiconfig'
 // The public cosmiconfig() function executes .config/config.js from the working directory, and no option disables that.
 import {ExplorerSync, type SearchFolder} from 'cosmiconfig/dist/ExplorerSync.js'
-
 import {guardProjectFile} from './file-guard.js'
 import type {AppEnvironment} from './locations.js'
 

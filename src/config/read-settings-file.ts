@@ -1,12 +1,11 @@
 import {createHash} from 'node:crypto'
 import {readFileSync} from 'node:fs'
 import type {Result} from 'neverthrow'
-
 import {decodeText} from '../domain/text/decode.js'
 import type {FileSettings} from './configuration.js'
 import {parseText} from './format/parse-text.js'
-import type {ConfigProblem} from './problem.js'
 import type {Folders} from './format/settings-of.js'
+import type {ConfigProblem} from './problem.js'
 
 /**
  * Reads and validates a YAML or JSON config file. Fails with the problems in its content, and throws if it cannot be

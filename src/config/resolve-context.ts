@@ -1,9 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
-
-import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
 import {fail, failure, type Failure} from '../domain/failure.js'
-import {closest} from '../domain/text/suggest.js'
 import {homelab, prose} from '../domain/text/advice.js'
+import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
+import {closest} from '../domain/text/suggest.js'
 import type {Configuration, ContextSettings, Login, TrustSetting} from './configuration.js'
 
 type Environment = Readonly<Record<string, string | undefined>>

@@ -1,11 +1,10 @@
 import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-
 import {dictionary} from '../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../domain/failure.js'
+import {homelab, prose, runOn} from '../domain/text/advice.js'
 import {decodeText} from '../domain/text/decode.js'
 import {Secret} from '../domain/text/secret.js'
-import {homelab, prose, runOn} from '../domain/text/advice.js'
 import type {SecretSource} from './configuration.js'
 import {guardFile} from './file-guard.js'
 

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {Secret} from '../domain/text/secret.js'
 import {guardFile, guardSecretFile} from './file-guard.js'
 import {fileNameOf, stateFolder, type AppEnvironment} from './locations.js'

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {holdsSecret, type FileSettings} from './configuration.js'
 import {guardFile} from './file-guard.js'
 import type {AppEnvironment} from './locations.js'

@@ -1,6 +1,6 @@
 import {err, errAsync, type Err, type ResultAsync} from 'neverthrow'
-import type {Prose} from './text/advice.js'
 import type {FailureDetails, FailureReason} from './failure-details.js'
+import type {Prose} from './text/advice.js'
 
 /** `error.code` in the JSON; decides the exit code. Released kinds keep their name and exit code. */
 export type FailureKind = keyof typeof EXIT_CODES

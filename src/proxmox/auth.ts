@@ -1,5 +1,5 @@
-import type {Credentials} from './settings.js'
 import type {Method} from './request-error.js'
+import type {Credentials} from './settings.js'
 
 export interface Authenticator {
   /** Returns the headers that authenticate a request with this method. Logs in first if necessary. */

@@ -1,11 +1,12 @@
 import {ResultAsync, type Result} from 'neverthrow'
 import {proxmoxApi, type Proxmox} from 'proxmox-api'
-
-import {systemClock} from '../domain/time/clock.js'
 import type {Failure} from '../domain/failure.js'
 import type {Bitmap} from '../domain/shell/png.js'
 import type {Terminal} from '../domain/shell/terminal.js'
 import {Secret} from '../domain/text/secret.js'
+import {systemClock} from '../domain/time/clock.js'
+import type {TerminalAddress, TerminalOptions} from './console/terminal.js'
+import type {CaptureOptions} from './console/vnc.js'
 import type {Params} from './encode.js'
 import type {EndpointInfo} from './endpoints.js'
 import {Engine, type DownloadOptions, type EngineDeps, type RequestOptions, type UploadOptions} from './engine.js'
@@ -13,9 +14,7 @@ import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
 import type {ConnectionSettings, Credentials, Session} from './settings.js'
 import {StorageWatch} from './storage-watch.js'
-import type {TerminalAddress, TerminalOptions} from './console/terminal.js'
 import type {UploadForm} from './upload.js'
-import type {CaptureOptions} from './console/vnc.js'
 
 /** A connection to one cluster, with one login. */
 export interface Connection {

@@ -1,8 +1,7 @@
 import type {TLSSocket} from 'node:tls'
-
+import type {NotConnected} from './request-error.js'
 import type {ProxySettings} from './settings.js'
 import {connectTls, DialError, type EndpointTrust} from './tls.js'
-import type {NotConnected} from './request-error.js'
 
 /** Opens a verified connection to one endpoint. Rejects with a DialError, also if the signal aborts it. */
 export type Dial = (signal: AbortSignal) => Promise<TLSSocket>

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
 import {isRecord} from '../domain/unknown-value.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'

@@ -1,6 +1,9 @@
+import {defined} from '../domain/defined.js'
 import {isSecretParameter, redact, REDACTED} from '../domain/text/redact.js'
 import type {Clock} from '../domain/time/clock.js'
 import {NoAuthenticator, TokenAuthenticator, type Authenticator} from './auth.js'
+import type {Channel} from './console/web-socket.js'
+import {Dialer, type Dial} from './dialer.js'
 import {encodeForm, encodePath, type Params} from './encode.js'
 import type {EndpointCache} from './endpoint-memory.js'
 import {EndpointList} from './endpoints.js'
@@ -19,9 +22,6 @@ import type {AskSecondFactor} from './second-factor.js'
 import type {ConnectionSettings, Session} from './settings.js'
 import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
-import type {Channel} from './console/web-socket.js'
-import {Dialer, type Dial} from './dialer.js'
-import {defined} from '../domain/defined.js'
 
 export interface EngineDeps {
   readonly clock: Clock

@@ -1,8 +1,7 @@
-import {ResultAsync} from 'neverthrow'
 import tls from 'node:tls'
-
-import {normalizeEndpoint} from '../domain/text/fingerprint.js'
+import {ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../domain/failure.js'
+import {normalizeEndpoint} from '../domain/text/fingerprint.js'
 import {Dialer} from './dialer.js'
 import {describeReason} from './request-error.js'
 import type {ProxySettings} from './settings.js'

@@ -1,7 +1,6 @@
-import https from 'node:https'
 import type {ClientRequest, IncomingMessage} from 'node:http'
+import https from 'node:https'
 import type {TLSSocket} from 'node:tls'
-
 import {startTimeout} from '../domain/time/time-limit.js'
 import type {Dial} from './dialer.js'
 import type {RequestProblem} from './request-error.js'

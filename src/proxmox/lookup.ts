@@ -1,6 +1,5 @@
 import type {LookupFunction} from 'node:net'
 import os from 'node:os'
-
 import {withTimeLimit} from '../domain/time/time-limit.js'
 
 /** A resolver waits five seconds for a missing answer, and then asks once more. */

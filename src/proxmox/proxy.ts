@@ -1,7 +1,7 @@
 import net from 'node:net'
 import {unescape} from 'node:querystring'
 import type {TLSSocket} from 'node:tls'
-
+import {compact} from '../domain/compact.js'
 import {contains, isLoopback, isPrivate, parseCidr, parseIp} from '../domain/text/ip-address.js'
 import {withTimeLimit} from '../domain/time/time-limit.js'
 import {lookupOptions, resolveHost} from './lookup.js'
@@ -17,7 +17,6 @@ import {
   type ConnectOptions,
   type EndpointTrust,
 } from './tls.js'
-import {compact} from '../domain/compact.js'
 
 const MAX_HEADER_LENGTH = 16 * 1024
 

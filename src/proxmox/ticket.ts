@@ -1,7 +1,7 @@
 import {Secret} from '../domain/text/secret.js'
 import type {Clock} from '../domain/time/clock.js'
-import type {Params} from './encode.js'
 import type {Authenticator} from './auth.js'
+import type {Params} from './encode.js'
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
 import type {AskSecondFactor, SecondFactorKind} from './second-factor.js'

@@ -1,6 +1,5 @@
 import type {Socket} from 'node:net'
 import tls from 'node:tls'
-
 import {dictionary} from '../domain/dictionary.js'
 import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'

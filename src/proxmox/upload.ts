@@ -1,8 +1,7 @@
 import {randomBytes} from 'node:crypto'
-import https from 'node:https'
 import type {ClientRequest, IncomingMessage} from 'node:http'
+import https from 'node:https'
 import type {TLSSocket} from 'node:tls'
-
 import type {ByteSource} from '../domain/text/bytes.js'
 import type {DialRequest} from './dialer.js'
 import type {HttpReply} from './http.js'

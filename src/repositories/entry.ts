@@ -1,5 +1,4 @@
 import {err, okAsync, ResultAsync} from 'neverthrow'
-
 import {
   entryFrom,
   fillPath,

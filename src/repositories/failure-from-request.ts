@@ -1,12 +1,12 @@
+import {compact} from '../domain/compact.js'
+import type {FailureDetails} from '../domain/failure-details.js'
 import {failure, type Failure, type FailureKind} from '../domain/failure.js'
+import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 import {FINGERPRINT_COMMAND} from '../domain/text/fingerprint.js'
 import {oneLine} from '../domain/text/lines.js'
-import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
 import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '../proxmox/request-error.js'
 import {unreachableHint} from '../proxmox/unreachable-hint.js'
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
-import type {FailureDetails} from '../domain/failure-details.js'
-import {compact} from '../domain/compact.js'
 
 type Problem<Kind extends RequestProblem['kind']> = Extract<RequestProblem, {kind: Kind}>
 

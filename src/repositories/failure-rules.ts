@@ -1,8 +1,8 @@
 import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../domain/backup/tmpdir.js'
+import type {FailureDetails, FailureReason} from '../domain/failure-details.js'
 import type {FailureKind} from '../domain/failure.js'
 import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
-import type {FailureDetails, FailureReason} from '../domain/failure-details.js'
 
 /** The meaning of an error message of Proxmox VE. */
 export interface ErrorClassification {

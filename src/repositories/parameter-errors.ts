@@ -1,8 +1,7 @@
-import {isDescribed, releaseOfVersion, schemaVersionFor} from '../schema/release.js'
 import {dictionary} from '../domain/dictionary.js'
 import {errorsByParameter} from '../proxmox/reply.js'
-
 import type {Method} from '../proxmox/request-error.js'
+import {isDescribed, releaseOfVersion, schemaVersionFor} from '../schema/release.js'
 
 export {isDescribed}
 

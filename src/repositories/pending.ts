@@ -1,5 +1,4 @@
 import {err, okAsync, ResultAsync} from 'neverthrow'
-
 import type {Pending} from '../domain/entry/kind.js'
 import type {Failure} from '../domain/failure.js'
 import type {Connection} from '../proxmox/connection.js'

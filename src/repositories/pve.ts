@@ -1,9 +1,9 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../domain/failure.js'
+import type {ImageReader} from '../domain/file/published-image.js'
 import type {NetworkProbe, PortProbe} from '../domain/guest/network-probe.js'
 import type {Clock} from '../domain/time/clock.js'
 import type {Connection} from '../proxmox/connection.js'
-import type {ImageReader} from '../domain/file/published-image.js'
 
 /** Clock and random numbers, which tests can replace. */
 export interface Timing extends Clock {

@@ -1,9 +1,9 @@
 import {dictionary} from '../domain/dictionary.js'
 import {HIGHEST_INDEX} from '../domain/guest-config/keys.js'
-import type {NamedFormats, PropertySchema} from './schema.js'
-import {findFormat} from './formats.js'
 import type {FormatCheck} from './format-check.js'
+import {findFormat} from './formats.js'
 import {schemaPattern} from './perl-regexp.js'
+import type {NamedFormats, PropertySchema} from './schema.js'
 
 /**
  * Highest index of parameters that the schema writes as `net[n]`: corosync has eight links, a node six ACME domains

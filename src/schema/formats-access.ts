@@ -1,5 +1,5 @@
-import {isAtLeast} from './release.js'
 import {type FormatCheck, type FormatTable, matching, oneOf} from './format-check.js'
+import {isAtLeast} from './release.js'
 
 const USER_NAME = String.raw`[^\s:/]+`
 const REALM = String.raw`[A-Za-z][A-Za-z0-9.\-_]+`

@@ -1,5 +1,5 @@
-import {isAtLeast} from './release.js'
 import {type FormatCheck, type FormatTable, matching, oneOf} from './format-check.js'
+import {isAtLeast} from './release.js'
 
 const STORAGE_ID = String.raw`[a-z][a-z0-9\-_.]*[a-z0-9]`
 const VOLUME_ID = new RegExp(`^${STORAGE_ID}:.+$`, 'i')

@@ -1,10 +1,10 @@
+import {type FormatCheck, type FormatContext, type FormatTable, splitList} from './format-check.js'
 import {ACCESS_FORMATS} from './formats-access.js'
 import {FIREWALL_FORMATS} from './formats-firewall.js'
 import {GUEST_FORMATS} from './formats-guest.js'
 import {NETWORK_FORMATS} from './formats-network.js'
 import {NODE_FORMATS} from './formats-node.js'
 import {STORAGE_FORMATS} from './formats-storage.js'
-import {type FormatCheck, type FormatContext, type FormatTable, splitList} from './format-check.js'
 
 const BASE_FORMATS: FormatTable = {
   ...ACCESS_FORMATS,

@@ -1,9 +1,9 @@
-import {isAtLeast, type PveVersion} from './release.js'
 import {normalBoolean, splitPropertyString} from '../domain/text/property-string.js'
 import type {CompiledProperties, CompiledProperty, PropertyStringFormat} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
 import {addError, hasErrors, MISSING, newErrors, type ParameterErrors, UNKNOWN} from './parameter-errors.js'
 import {PROPERTY_STRING_RULES} from './property-string-rules.js'
+import {isAtLeast, type PveVersion} from './release.js'
 
 /**
  * A value as an API handler receives it: integers, numbers and booleans (1 or 0) as numbers, everything else as text.

@@ -1,8 +1,8 @@
-import type {MethodSchema, PropertySchema} from './schema.js'
 import {CompiledProperties} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
 import {hasErrors, newErrors, type ParameterErrors} from './parameter-errors.js'
 import {checkObject, type ParameterValue} from './property-check.js'
+import type {MethodSchema, PropertySchema} from './schema.js'
 
 /** Unchecked request parameters: strings, arrays for repeated keys, or any JSON value. */
 export type RawParams = Readonly<Record<string, unknown>>

@@ -2,9 +2,8 @@ import {safeTry, type Err, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../domain/failure.js'
 import {GuestRepository} from '../repositories/guest/guests.js'
 import {TaskRepository} from '../repositories/node/tasks.js'
-import {Inventory} from './lookup/inventory.js'
-
 import type {Pve, Timing} from '../repositories/pve.js'
+import {Inventory} from './lookup/inventory.js'
 
 /** Base of all services: a use case on one cluster. Contains what most of them need; other repositories and services come from `pve`. */
 export abstract class Service {

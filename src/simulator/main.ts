@@ -2,6 +2,7 @@
  * Entry point of a background simulator. The starting process sends the options over the IPC channel, and gets a message when the
  * simulator answers.
  */
+
 import {InstanceFiles, type InstanceOptions} from './instance/instance-files.js'
 import {serveInstance} from './instance/serve-instance.js'
 

@@ -7,12 +7,12 @@
  * recorded responses. Requests and node failures happen at their recorded times, on a simulated clock.
  * README.md defines the levels L1 to L3.
  */
+
 import {readdirSync, readFileSync} from 'node:fs'
 import https from 'node:https'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
-
 import '../runner/locale.cjs'
 
 const {values: options} = parseArgs({

@@ -1,9 +1,9 @@
 /** Sends the requests of a single-node recording to a simulator. README.md describes the format of a recording. */
+
 import http from 'node:http'
 import https from 'node:https'
 import {text} from 'node:stream/consumers'
 import {setTimeout as sleep} from 'node:timers/promises'
-
 import {compare} from './compare.mjs'
 
 const FORM_TYPE = 'application/x-www-form-urlencoded'

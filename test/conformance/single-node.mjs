@@ -6,13 +6,13 @@
  * `--source` runs the simulator from its sources instead of dist.
  * Exit codes: 0 if every level reaches its target, 1 if a level misses it, 2 if the replay could not run.
  */
+
 import {spawnSync} from 'node:child_process'
 import {existsSync, mkdtempSync, readdirSync, readFileSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
-
 import '../runner/locale.cjs'
 import {replay} from './replay.mjs'
 

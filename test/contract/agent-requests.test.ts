@@ -1,7 +1,6 @@
+import type {AgentCommand, AgentQuery} from '../../src/domain/shell/agent-answers.js'
 import {AddressRepository, AgentRepository} from '../../src/repositories/guest/agent.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
-
-import type {AgentCommand, AgentQuery} from '../../src/domain/shell/agent-answers.js'
 
 const vm = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1'} as const
 const container = {...vm, type: 'lxc'} as const

@@ -1,7 +1,7 @@
 import {Secret} from '../../src/domain/text/secret.js'
 import {ConfigRepository} from '../../src/repositories/guest/config.js'
-import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 import {GuestRepository} from '../../src/repositories/guest/guests.js'
+import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const vm = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1'} as const
 const container = {...vm, type: 'lxc'} as const

@@ -1,4 +1,5 @@
 import {containerCloneOptions} from '../../src/domain/create/container-clone.js'
+import type {ContainerSetup} from '../../src/domain/create/container-setup.js'
 import {newContainerOptions} from '../../src/domain/create/new-container.js'
 import {parseDiskSpec} from '../../src/domain/device/disk-spec.js'
 import {parseNetSpec} from '../../src/domain/device/net-spec.js'
@@ -7,8 +8,6 @@ import {ConfigRepository} from '../../src/repositories/guest/config.js'
 import {GuestRepository, NewGuestRepository} from '../../src/repositories/guest/guests.js'
 import {NodeRepository} from '../../src/repositories/node/nodes.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
-
-import type {ContainerSetup} from '../../src/domain/create/container-setup.js'
 
 const GIB = 2 ** 30
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import * as access from '../../src/domain/entry/access.js'
 import * as cluster from '../../src/domain/entry/cluster.js'
 import type {EntryKind} from '../../src/domain/entry/kind.js'

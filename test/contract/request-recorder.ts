@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {proxmoxApi} from 'proxmox-api'
+import {StorageWatch} from '../../src/proxmox/storage-watch.js'
 import type {PveVersion} from '../../src/schema/release.js'
 import {requestProblems} from './request-validity.js'
-import {StorageWatch} from '../../src/proxmox/storage-watch.js'
 
 export interface SentRequest {
   readonly method: string

@@ -1,5 +1,5 @@
-import {NodeRepository} from '../../src/repositories/node/nodes.js'
 import {SnapshotRepository} from '../../src/repositories/guest/snapshots.js'
+import {NodeRepository} from '../../src/repositories/node/nodes.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const vm = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1'} as const

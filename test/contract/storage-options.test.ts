@@ -1,5 +1,5 @@
-import {releaseOf, STORAGE_TYPES, storageTypeOf} from '../../src/domain/storage/types.js'
 import {expect} from 'chai'
+import {releaseOf, STORAGE_TYPES, storageTypeOf} from '../../src/domain/storage/types.js'
 import {requestProblems} from './request-validity.js'
 
 /** Something of the kind that the option takes. */

@@ -1,6 +1,6 @@
 import {Secret} from '../../src/domain/text/secret.js'
-import {NodeStorageRepository} from '../../src/repositories/storage/node-storages.js'
 import {PhysicalDiskRepository} from '../../src/repositories/node/disks.js'
+import {NodeStorageRepository} from '../../src/repositories/storage/node-storages.js'
 import {StorageRepository} from '../../src/repositories/storage/storages.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 

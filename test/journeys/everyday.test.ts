@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import type {RunningCommand, RunOutcome} from '../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 async function succeeds(command: RunningCommand): Promise<RunOutcome> {
   const outcome = await command

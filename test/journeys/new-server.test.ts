@@ -4,9 +4,8 @@ import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
-
-import {NewServer} from '../helpers/proxmox/new-server.js'
 import {HOMELAB} from '../helpers/cli/program.js'
+import {NewServer} from '../helpers/proxmox/new-server.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl laptop'
 

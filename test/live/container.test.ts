@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
+import {expect} from 'chai'
 import {runProcess} from '../helpers/cli/run-process.js'
 import {IS_SIMULATED, liveSetting, liveTarget, type LiveTarget} from './target.js'
 

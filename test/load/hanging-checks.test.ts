@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
 import net, {type AddressInfo, type Server, type Socket} from 'node:net'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {soakRounds} from '../helpers/rounds/soak.js'
 

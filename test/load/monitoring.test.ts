@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -6,6 +5,7 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 
 const SERVICES = 1000

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {affectedBy, affectedTranscripts} from '../../scripts/test/affected.mjs'
 
 describe('the files that npm run check selects', () => {

@@ -1,8 +1,8 @@
-import {expect} from 'chai'
-import {ESLint, type Linter} from 'eslint'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
+import {ESLint, type Linter} from 'eslint'
 
 /** The rules of ARCHITECTURE.md, each broken on purpose in a file that exists only here. */
 const BROKEN: ReadonlyArray<{

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {AUDIT_CODES} from '../../src/domain/audit/codes.js'
 
 it('the reference page of the backup audit has one row for each code', () => {

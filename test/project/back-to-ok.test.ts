@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {FINDING_CODES} from '../../src/autopilot/core/state/catalog-records.js'
 import {FAILURE_KINDS} from '../helpers/autopilot/back-to-ok.js'
 

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {inputsOf, isBuilt, writeStamp} from '../../scripts/build/stamp.mjs'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 
 const SOURCES = new URL('../../src/', import.meta.url)
 

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 
 const SCRIPT = 'scripts/lint/discarded-results.mjs'
 const FIXTURE = 'test/fixtures/discarded-results.ts'

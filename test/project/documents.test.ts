@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {existsSync, readdirSync, readFileSync} from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 

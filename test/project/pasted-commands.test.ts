@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 
 const BLOCK = /^ *```(\w*)\n(.*?)^ *```$/gms
 /** In the reference, a command's heading and summary are followed by its usage, where brackets mark optional parts. */

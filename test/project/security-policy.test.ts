@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 
 /** A link to a test file, with the title of the test as its tooltip. */
 const TEST_LINK = /\]\((test\/\S+\.test\.ts) (['"])(.+?)\2\)/g

@@ -1,11 +1,10 @@
+import fs from 'node:fs'
 import {expect} from 'chai'
 import type {Metafile} from 'esbuild'
 import {version as jqVersion} from 'jq-wasm/inline'
-import fs from 'node:fs'
-
-import {builtMetafile} from '../../scripts/build/stamp.mjs'
 import {noticesOf, standaloneNotices} from '../../scripts/build/notices.mjs'
 import {sbomOf, standaloneSbom} from '../../scripts/build/sbom.mjs'
+import {builtMetafile} from '../../scripts/build/stamp.mjs'
 
 /** Modules that list commands do not need. Each must be left out of the bundle or loaded with `await import()`. */
 const TOO_HEAVY = [

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 

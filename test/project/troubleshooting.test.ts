@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 
 it('the troubleshooting page quotes only error messages that exist in the source', () => {
   const source = fs

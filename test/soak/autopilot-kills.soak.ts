@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {autopilotKills} from './autopilot-kills.js'
 import {soakRounds} from '../helpers/rounds/soak.js'
+import {autopilotKills} from './autopilot-kills.js'
 
 const ROUNDS = soakRounds(20)
 

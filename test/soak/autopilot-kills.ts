@@ -2,8 +2,8 @@ import {spawn} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 const FOLDERS = 4
 

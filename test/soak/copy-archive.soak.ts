@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
-import {selfSigned} from '../helpers/network/certificate.js'
-import {startCluster} from '../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {CopyLab} from '../helpers/backup/copy-lab.js'
 import {GuestArchiveLab} from '../helpers/backup/guest-archive-lab.js'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {selfSigned} from '../helpers/network/certificate.js'
 import {S3Server} from '../helpers/network/s3-server.js'
+import {startCluster} from '../helpers/proxmox/cluster.js'
 
 const MIB = 2 ** 20
 const SIZE = Number(process.env['SOAK_MIB'] ?? 2048)

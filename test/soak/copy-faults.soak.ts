@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
-import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
+import {expect} from 'chai'
 import {CopyLab} from '../helpers/backup/copy-lab.js'
+import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {S3Server} from '../helpers/network/s3-server.js'
 
 const DAY_MS = 24 * 3_600_000

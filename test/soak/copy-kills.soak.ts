@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-import {selfSigned} from '../helpers/network/certificate.js'
+import {expect} from 'chai'
 import {copyKills, ROUTES, type CopyRoute} from '../helpers/backup/copy-kills.js'
 import {CopyLab} from '../helpers/backup/copy-lab.js'
-import {dice} from '../helpers/placement/random-clusters.js'
+import {selfSigned} from '../helpers/network/certificate.js'
 import {S3Server} from '../helpers/network/s3-server.js'
+import {dice} from '../helpers/placement/random-clusters.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(25)

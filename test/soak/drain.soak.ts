@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {drainTrials} from '../helpers/placement/drain-trials.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 

@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync, spawn} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import {once} from 'node:events'
 import fs from 'node:fs'
-import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expect} from 'chai'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 import {SECTOR} from '../system/esxi/disks.js'
 import {allocatedBytes, EsxiLab, expectSameDisk} from '../system/esxi/lab.js'
 

@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {killRounds} from '../helpers/autopilot/trials/kill-rounds.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 

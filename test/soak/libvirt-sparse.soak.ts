@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import {describeAsRoot} from '../helpers/programs/docker.js'
 import {LibvirtTestHost} from '../helpers/programs/libvirt-host.js'
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {upgradeTrials} from '../helpers/updates/upgrade-trials.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
+import {upgradeTrials} from '../helpers/updates/upgrade-trials.js'
 
 const ROUNDS = soakRounds(1000)
 

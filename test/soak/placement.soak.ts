@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {tryPlans} from '../helpers/placement/plan-trials.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 

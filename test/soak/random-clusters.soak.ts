@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {drainTrial, explainTrial} from '../helpers/placement/cluster-trials.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
+import {expect} from 'chai'
 import type {Receipt} from '../../src/autopilot/core/state/catalog-records.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab} from '../helpers/autopilot/restic-lab.js'

@@ -1,6 +1,6 @@
 import {interruptedRestoreTest} from '../helpers/autopilot/trials/interrupted-restore-test.js'
-import {UpdateLab} from '../helpers/updates/update-lab.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
+import {UpdateLab} from '../helpers/updates/update-lab.js'
 
 const ROUNDS = soakRounds(20)
 

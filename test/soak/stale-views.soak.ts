@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {nameTrials} from '../helpers/guests/name-trials.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(5)

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {stringify} from 'yaml'
 import {HOST, release, UnraidLab} from '../helpers/autopilot/unraid-lab.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'

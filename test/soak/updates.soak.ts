@@ -1,6 +1,6 @@
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 import {interruptedUpdate} from '../helpers/updates/interrupted-update.js'
 import {UpdateLab} from '../helpers/updates/update-lab.js'
-import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(5)
 

@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {FaultSpec} from '../../src/simulator/faults/fault.js'
 import type {Answer} from '../../src/simulator/http/answer.js'
-import {startCluster, type SentRequest, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
+import {startCluster, type SentRequest, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS

@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
+import {expect} from 'chai'
+import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 import {changeByte} from '../helpers/fault-trials/faults.js'
 import {TrialHome} from '../helpers/fault-trials/home.js'
 import {filesOf, type TrialService} from '../helpers/fault-trials/services.js'
 import {faultTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
 import {runVerdictTrial, verdictTrials} from '../helpers/fault-trials/verdicts.js'
 import {dice} from '../helpers/placement/random-clusters.js'
-import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 const SAMPLE = {seed: 1, trials: 8}
 const NOTHING = {differences: [], silent: [], falseAlarms: []}

@@ -1,6 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {expect} from 'chai'
+import {runCommand} from '../helpers/cli/run-command.js'
 import {
   buildImage,
   buildMariadbImage,
@@ -10,7 +11,6 @@ import {
   waitInContainer,
 } from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
-import {runCommand} from '../helpers/cli/run-command.js'
 
 /** `BACKUPS=10` runs the long version. */
 const BACKUPS = Number(process.env['BACKUPS'] ?? 2)

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {expect} from 'chai'
+import {runCommand} from '../helpers/cli/run-command.js'
 import {buildImage, waitInContainer} from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
-import {runCommand} from '../helpers/cli/run-command.js'
 
 const REDIS_BACKUPS = Number(process.env['BACKUPS'] ?? 20)
 

@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
+import {ImageServer} from '../helpers/network/image-server.js'
 import {bootCloudKernel} from '../helpers/programs/cloud-kernel.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
-import {ImageServer} from '../helpers/network/image-server.js'
 
 type Config = Readonly<Record<string, string>>
 

@@ -1,12 +1,11 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
-import {COMPLETION_SCRIPTS} from '../../src/cli/completion/scripts.js'
 import {installCompletion} from '../../src/cli/completion/install.js'
+import {COMPLETION_SCRIPTS} from '../../src/cli/completion/scripts.js'
+import {EXECUTABLE} from '../helpers/cli/program.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {PtySession} from '../helpers/terminal/pty.js'
-import {EXECUTABLE} from '../helpers/cli/program.js'
 
 /** How each starts without the files of a user. */
 const SHELLS = {

@@ -1,12 +1,12 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
+import {expect} from 'chai'
 import {CopyLab, putQuickRepository} from '../helpers/backup/copy-lab.js'
 import {runCommand} from '../helpers/cli/run-command.js'
+import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {S3Server} from '../helpers/network/s3-server.js'
 
 const isNewRestic = (): boolean => !/ 0\.1[0-6]\./.test(execFileSync('restic', ['version'], {encoding: 'utf8'}))

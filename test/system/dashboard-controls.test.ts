@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {spawn, spawnSync, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -6,10 +5,10 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {chromium, type Browser, type Page} from 'playwright-core'
-
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 describe('controls of the dashboard', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-controls-'))

@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {Browser, BrowserContextOptions, Locator, Page} from 'playwright-core'
-
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 
 const HOSTILE = `<img src=x onerror=alert(1)> "a"\n'b' %0A\r$(id) é.jpg`
 const ALBUM = Array.from({length: 12}, (_, number) => `trip/${number}.jpg`)

@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import {spawn, spawnSync, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {chromium, type Browser, type Page} from 'playwright-core'
-
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 describe('logging in to the dashboard from another website', () => {

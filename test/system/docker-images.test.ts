@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {RollbackPoint} from '../../src/autopilot/core/settings/update.js'
 import {currentRecord} from '../../src/autopilot/platforms/docker/backup/describe.js'

@@ -1,15 +1,15 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {describeApplication} from '../../src/autopilot/platforms/docker/backup/describe.js'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {quickenKeys} from '../helpers/backup/quick-key.js'
+import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
-import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
-import {quickenKeys} from '../helpers/backup/quick-key.js'
 
 const SLEEP = 'exec /busybox sleep 1000'
 const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}

@@ -1,13 +1,13 @@
 import {expect} from 'chai'
 import type {RecoveryReport} from '../../src/autopilot/restore/recover/report.js'
 import {EXIT_CODES} from '../../src/domain/failure.js'
-import {unmappedDifferences} from './fire/compare.js'
-import {recover, type Recovery} from './fire/kills.js'
 import {FireLab, type Homelab} from '../helpers/autopilot/fire/lab.js'
-import {describeAsRoot} from '../helpers/programs/docker.js'
 import {dice} from '../helpers/placement/random-clusters.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 import {send} from '../helpers/resources/resource-lab.js'
 import {differencesBetween, ODD_GUESTS} from '../helpers/resources/whole-cluster.js'
+import {unmappedDifferences} from './fire/compare.js'
+import {recover, type Recovery} from './fire/kills.js'
 
 /** For a thorough run: `FIRE_KILLS=20 FIRE_SEED=$RANDOM`. */
 const KILLS = Number(process.env['FIRE_KILLS'] ?? 3)

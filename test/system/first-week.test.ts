@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {EventEmitter, once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
@@ -7,10 +6,10 @@ import os from 'node:os'
 import path from 'node:path'
 import {json} from 'node:stream/consumers'
 import {stripVTControlCharacters} from 'node:util'
+import {expect} from 'chai'
 import type {Browser, BrowserContext, Page} from 'playwright-core'
-
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 import {HOMELAB, NOON} from '../helpers/cli/program.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 import {PtySession} from '../helpers/terminal/pty.js'
 
 const ENTER = '\r'

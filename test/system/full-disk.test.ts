@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync, spawnSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 

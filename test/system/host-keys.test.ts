@@ -5,9 +5,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
 import {freePort} from '../helpers/network/free-port.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 const VMID = 150
 const USER = os.userInfo().username

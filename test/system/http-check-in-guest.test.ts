@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import {execFile} from 'node:child_process'
 import {once} from 'node:events'
 import type {AddressInfo} from 'node:net'
 import {promisify} from 'node:util'
+import {expect} from 'chai'
+import {insideCheck} from '../../src/autopilot/platforms/check-kinds.js'
 import {REDIRECT_CASES, redirectingServer} from '../helpers/network/redirect-cases.js'
 import {UpdateLab} from '../helpers/updates/update-lab.js'
-import {insideCheck} from '../../src/autopilot/platforms/check-kinds.js'
 
 describe('an HTTP check inside a restored guest, with real curl', () => {
   const server = redirectingServer()

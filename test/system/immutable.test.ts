@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {RestServer} from '../helpers/autopilot/rest-server.js'
-import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {CopyLab, putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {S3Server} from '../helpers/network/s3-server.js'
 
 describe('immutable destinations', () => {

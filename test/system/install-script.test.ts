@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {execFileSync, spawn} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import {once} from 'node:events'
@@ -9,7 +8,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {gzipSync} from 'node:zlib'
-
+import {expect} from 'chai'
 import {installScript} from '../../scripts/release/install-script.mjs'
 
 const RELEASE = '/ann/homelab/releases/download/v1.2.3/'

@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
+import {HOSTILE_HOST_NAMES, hostileGuests} from '../helpers/guests/hostile-guests.js'
 import {runAnsible} from '../helpers/programs/ansible.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
-import {HOSTILE_HOST_NAMES, hostileGuests} from '../helpers/guests/hostile-guests.js'
 
 const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 

@@ -1,19 +1,19 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {expect} from 'chai'
+import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.js'
 import {prepareDatabases, testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
-import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 import {buildPostgresImage, postgresPrograms} from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
-import {runCommand} from '../helpers/cli/run-command.js'
 
 const NOBODY = 65_534
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import {okAsync} from 'neverthrow'
-import {mysql} from '../../src/autopilot/platforms/databases/engines/mysql.js'
-import type {DumpContents} from '../../src/autopilot/platforms/databases/engine.js'
-import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.js'
+import type {DumpContents} from '../../src/autopilot/platforms/databases/engine.js'
+import {mysql} from '../../src/autopilot/platforms/databases/engines/mysql.js'
+import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {Secret} from '../../src/domain/text/secret.js'
 import {
   buildMariadbImage,

@@ -1,11 +1,11 @@
 /** Third-party clients work against the simulator as they do against Proxmox VE. */
-import {expect} from 'chai'
+
 import {spawn} from 'node:child_process'
 import {mkdtempSync, rmSync, writeFileSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {type Simulator, startSimulator} from '../../src/simulator/start-simulator.js'
 
 const PROXMOXER = `

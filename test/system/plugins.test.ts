@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
+import {expect} from 'chai'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 

@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -6,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {createInterface} from 'node:readline'
 import {setTimeout as sleep} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import {SWITCHED_OFF, watchVm} from '../../src/domain/restore-test/vm-watch.js'
 import type {Clock} from '../../src/domain/time/clock.js'
 import {cloudKernelArguments} from '../helpers/programs/cloud-kernel.js'

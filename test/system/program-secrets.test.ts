@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {NEW_NODE, OLD_CLUSTER} from '../helpers/autopilot/fire/clusters.js'
 import {Site} from '../helpers/autopilot/fire/site.js'
 import {removeFolder} from '../helpers/files/remove-folder.js'

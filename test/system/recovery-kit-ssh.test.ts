@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
+import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
+import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
 import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
 
 describe('the recovery kit with real OpenSSH', () => {

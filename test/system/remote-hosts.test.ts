@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
+import {expect} from 'chai'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {freePort} from '../helpers/network/free-port.js'
 import {quickenKeys} from '../helpers/backup/quick-key.js'
+import {freePort} from '../helpers/network/free-port.js'
 
 describe('backups of other hosts', () => {
   let lab: FileLab

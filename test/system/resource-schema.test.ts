@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {demo} from '../../src/simulator/fixtures/demo.js'
 import {startCluster} from '../helpers/proxmox/cluster.js'
 import {buildWholeCluster, ODD_GUESTS} from '../helpers/resources/whole-cluster.js'

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {Receipt} from '../../src/autopilot/core/state/catalog-records.js'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab, resticVersions} from '../helpers/autopilot/restic-lab.js'

@@ -1,17 +1,17 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
+import {expect} from 'chai'
 import {SCRIPT_EXIT_FILE, setupCommand} from '../../src/domain/create/setup-script.js'
 import {nodeCommand} from '../../src/domain/shell/node-commands.js'
 import {containerLine} from '../../src/domain/shell/ssh-command.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {HOMELAB} from '../helpers/cli/program.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
 import {startNodeSshd, type NodeSshd} from '../helpers/network/node-sshd.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {PtySession} from '../helpers/terminal/pty.js'
-import {HOMELAB} from '../helpers/cli/program.js'
 
 describe('root-only options, snippets and setup scripts through a real SSH server', () => {
   let home: string

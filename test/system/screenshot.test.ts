@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -6,8 +5,8 @@ import net from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import {inflateSync} from 'node:zlib'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 /** Machine code that fills the upper half of the screen with red and the lower half with blue. */

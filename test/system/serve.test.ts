@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {spawn, spawnSync, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
+import {expect} from 'chai'
 import type {Message} from '../../src/autopilot/core/settings/notification.js'
-import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 describe('autopilot serve', () => {
   let cluster: TestCluster

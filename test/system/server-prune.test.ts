@@ -1,14 +1,14 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {RestServer} from '../helpers/autopilot/rest-server.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
-import {removeFolder} from '../helpers/files/remove-folder.js'
 import {runCommand} from '../helpers/cli/run-command.js'
+import {removeFolder} from '../helpers/files/remove-folder.js'
 
 /** The tests continue one story, so they must run in order. */
 describe('pruning an append-only repository on its server', function () {

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
-import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
+import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
+import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 

@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {execFileSync, spawn, spawnSync, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -8,11 +7,12 @@ import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
-import {startCluster} from '../helpers/proxmox/cluster.js'
-import {containerFolder} from './container-folder.js'
-import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
-import {expectScreens} from '../helpers/terminal/screens.js'
+import {expect} from 'chai'
 import {steady} from '../helpers/cli/transcript.js'
+import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
+import {startCluster} from '../helpers/proxmox/cluster.js'
+import {expectScreens} from '../helpers/terminal/screens.js'
+import {containerFolder} from './container-folder.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
-import fc from 'fast-check'
 import {execFileSync} from 'node:child_process'
 import os from 'node:os'
+import {expect} from 'chai'
+import fc from 'fast-check'
 import {Hints} from '../../src/cli/output/hints.js'
 import {homelab, inSequence} from '../../src/domain/text/advice.js'
 

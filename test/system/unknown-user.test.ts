@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 
 const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 

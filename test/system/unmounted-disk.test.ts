@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import {execFileSync, spawnSync} from 'node:child_process'
+import {expect} from 'chai'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
 

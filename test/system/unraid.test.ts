@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {HOST, PASSWORD, release, UnraidLab} from '../helpers/autopilot/unraid-lab.js'
 import {AUTOSTART, TEMPLATES} from '../helpers/autopilot/unraid-server.js'
 import {STOPPED} from '../helpers/autopilot/unraid-state.js'

@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
+import {HOMELAB} from '../helpers/cli/program.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {PtySession} from '../helpers/terminal/pty.js'
 import {expectScreens} from '../helpers/terminal/screens.js'
-import {HOMELAB} from '../helpers/cli/program.js'
 
 const ENTER = '\r'
 const DOWN = '\u001B[B'

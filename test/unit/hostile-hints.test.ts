@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {nativeScript} from '../../src/domain/guest/native-command.js'
 import {explainCause} from '../../src/domain/task/cause.js'
 import {ClusterRepository} from '../../src/repositories/cluster/cluster.js'

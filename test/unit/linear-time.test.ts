@@ -1,11 +1,10 @@
 import {expect} from 'chai'
-
 import {wrapHelp, wrapProse} from '../../src/cli/output/wrap.js'
 import {differenceLines} from '../../src/cli/resource/plan-text.js'
 import {diskMountedAt} from '../../src/domain/device/disks.js'
-import {createdAt, withoutOrigin} from '../../src/domain/guest-config/origin.js'
 import {encodeSshKeys} from '../../src/domain/guest-config/cloud-init.js'
 import {unknownKey} from '../../src/domain/guest-config/keys.js'
+import {createdAt, withoutOrigin} from '../../src/domain/guest-config/origin.js'
 import {warningsIn} from '../../src/domain/task/log.js'
 import {parseIp} from '../../src/domain/text/ip-address.js'
 import {RequestError} from '../../src/proxmox/request-error.js'

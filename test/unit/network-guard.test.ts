@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
+import {expect} from 'chai'
 
 interface Report {
   readonly passes: readonly {readonly title: string}[]

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {writeReference} from '../../scripts/build/reference.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

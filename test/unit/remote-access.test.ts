@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {SimulatedHosts} from '../../src/domain/shell/simulation.js'
 

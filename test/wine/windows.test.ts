@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
@@ -6,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {gzipSync} from 'node:zlib'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))

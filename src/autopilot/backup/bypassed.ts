@@ -1,4 +1,5 @@
 /** The notice that holds the newest backup after a recovery has used an older one. */
+
 import * as z from 'zod/mini'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'

@@ -1,13 +1,10 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Receipt, Replica} from '../core/state/catalog-records.js'
-import {targetStatus} from './catalog/target-status.js'
-import {assess, isUsable} from './catalog/verdict.js'
 import {Runs, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import {
   bundleTargets,
@@ -17,18 +14,21 @@ import {
   withExport,
   type BackupTarget,
 } from '../core/settings/target.js'
+import type {Receipt, Replica} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import type {ServiceResult} from './backup.js'
-import {openBackup} from './lookup.js'
-import {bundleWarning} from './lost-guests.js'
-import {ensureBundle, refreshBundle} from './recovery-bundle.js'
+import {targetStatus} from './catalog/target-status.js'
+import {assess, isUsable} from './catalog/verdict.js'
 import {reviewTarget} from './findings.js'
 import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
+import {openBackup} from './lookup.js'
+import {bundleWarning} from './lost-guests.js'
 import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
+import {ensureBundle, refreshBundle} from './recovery-bundle.js'
 import {ScanBatch, scanTarget} from './scan.js'
-import {readReplica, refreshTargets, scrubTarget} from './verify.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
+import {readReplica, refreshTargets, scrubTarget} from './verify.js'
 
 export interface CopyResult {
   readonly service: string

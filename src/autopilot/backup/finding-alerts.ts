@@ -1,13 +1,13 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
 import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
-import type {Autopilot} from '../core/autopilot.js'
-import {canAcknowledge} from './catalog/findings.js'
-import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
+import type {Autopilot} from '../core/autopilot.js'
 import {causeOfStep} from '../core/runs/outages.js'
 import {monitored} from '../core/settings/monitored.js'
 import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import {PRIMARY} from '../core/settings/target.js'
+import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
+import {canAcknowledge} from './catalog/findings.js'
 
 /** The most notices that one alert lists, because alerts are read on a phone. */
 const MAX_LISTED = 10

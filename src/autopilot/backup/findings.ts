@@ -1,10 +1,16 @@
 import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
-import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {isConsequence, isReplaced} from '../core/causes.js'
+import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
+import {CLUSTER_EXPORT, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
+import {Outbox} from '../notifications/outbox.js'
+import {makesBackups} from './catalog/audited.js'
 import {
   adviceFor,
   ALL_SERVICES,
@@ -14,15 +20,9 @@ import {
   type FindingChanges,
   type FindingScope,
 } from './catalog/findings.js'
-import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
-import {isConsequence, isReplaced} from '../core/causes.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
-import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
-import {CLUSTER_EXPORT, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
-import {Outbox} from '../notifications/outbox.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
-import {makesBackups} from './catalog/audited.js'
 
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const

@@ -2,10 +2,21 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {isFolderResponsive, freeBytes} from '../core/backup-folder.js'
+import type {DestinationSettings, ServiceSettings} from '../core/settings/settings.js'
+import {
+  copyTargets,
+  isInCluster,
+  PRIMARY,
+  primaryTarget,
+  targetsOf,
+  type BackupTarget,
+} from '../core/settings/target.js'
+import type {FindingDraft, Receipt} from '../core/state/catalog-records.js'
 import {ALL_SERVICES, type FindingScope} from './catalog/findings.js'
 import {
   changedOver,
@@ -16,19 +27,8 @@ import {
   type StorageNeed,
 } from './catalog/forecast.js'
 import {monthlyReadBack} from './catalog/read-back.js'
-import type {FindingDraft, Receipt} from '../core/state/catalog-records.js'
 import {backupInterval} from './catalog/schedule.js'
 import {assess} from './catalog/verdict.js'
-import type {DestinationSettings, ServiceSettings} from '../core/settings/settings.js'
-import {
-  copyTargets,
-  isInCluster,
-  PRIMARY,
-  primaryTarget,
-  targetsOf,
-  type BackupTarget,
-} from '../core/settings/target.js'
-import {isFolderResponsive, freeBytes} from '../core/backup-folder.js'
 import {reportFindings} from './findings.js'
 
 const MONTH_MS = 30 * DAY_MS

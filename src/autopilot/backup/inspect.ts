@@ -1,15 +1,13 @@
 import {ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {restoredInstead} from './bypassed.js'
-import type {Restore} from './changes/context.js'
-import {FileStore} from './changes/file-store.js'
-import {FileTable} from './changes/file-table.js'
 import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
-import {backupsToCompare, inspect, type Inspection} from './changes/inspection.js'
-import type {InspectionInput} from './changes/input.js'
+import type {Captured} from '../core/drivers/source.js'
+import {isExternalRun} from '../core/settings/run.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {isInCluster, targetsOf} from '../core/settings/target.js'
 import {
   FINDING_CODES,
   type FileEntry,
@@ -18,12 +16,14 @@ import {
   type Receipt,
   type Backup,
 } from '../core/state/catalog-records.js'
-import type {Captured} from '../core/drivers/source.js'
-import {isExternalRun} from '../core/settings/run.js'
-import type {ServiceSettings} from '../core/settings/settings.js'
-import {isInCluster, targetsOf} from '../core/settings/target.js'
-import {knownBackups, readFileList} from './lookup.js'
+import {restoredInstead} from './bypassed.js'
+import type {Restore} from './changes/context.js'
+import {FileStore} from './changes/file-store.js'
+import {FileTable} from './changes/file-table.js'
+import type {InspectionInput} from './changes/input.js'
+import {backupsToCompare, inspect, type Inspection} from './changes/inspection.js'
 import {REPLICA_FINDINGS} from './findings.js'
+import {knownBackups, readFileList} from './lookup.js'
 
 /** The kinds of problems that are found by comparing a new backup with earlier ones. */
 export const CONTENT_FINDINGS = FINDING_CODES.filter(

@@ -1,11 +1,15 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {OTHER_GUEST, type FileQuery} from '../core/drivers/destination.js'
 import type {Payload} from '../core/drivers/payload.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Damage, FileEntry, StoredFinding, Receipt, Backup} from '../core/state/catalog-records.js'
 import {heldReplicas} from './catalog/retention.js'
 import {plannedOfflineMs} from './catalog/schedule.js'
@@ -18,12 +22,8 @@ import {
   type BackupChoice,
 } from './catalog/selection.js'
 import {assess, isUsable, verdict} from './catalog/verdict.js'
-import type {ServiceSettings} from '../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {reviewTarget} from './findings.js'
 import {scanTarget, type ScanOptions} from './scan.js'
-import type {StorageAccess} from '../../domain/cluster/stalled.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 
 const YEAR_MS = 365 * DAY_MS
 

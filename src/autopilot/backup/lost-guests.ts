@@ -1,10 +1,10 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
-import type {Receipt} from '../core/state/catalog-records.js'
 import type {BundleContent} from '../core/drivers/source.js'
 import type {Component} from '../core/settings/component.js'
 import {CLUSTER_EXPORT} from '../core/settings/target.js'
+import type {Receipt} from '../core/state/catalog-records.js'
 
 /**
  * Name of the metadata entry that lists the guests in a recovery bundle. Its `identity` field holds their VMIDs,

@@ -3,15 +3,15 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
+import {Transfers} from '../core/runs/transfers.js'
+import {targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
 import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
-import {Transfers} from '../core/runs/transfers.js'
-import {targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
-import {protectHeld, scrubTarget} from './verify.js'
 import {updateHolds} from './update-holds.js'
+import {protectHeld, scrubTarget} from './verify.js'
 
 /** A service and the destination at which a backup of it was just stored. */
 interface UpdatedTarget {

@@ -1,7 +1,7 @@
 import type {Autopilot} from '../core/autopilot.js'
-import {ALL_SERVICES} from './catalog/findings.js'
-import type {FindingDraft} from '../core/state/catalog-records.js'
 import {primaryTarget} from '../core/settings/target.js'
+import type {FindingDraft} from '../core/state/catalog-records.js'
+import {ALL_SERVICES} from './catalog/findings.js'
 import {reportFindings} from './findings.js'
 
 /**

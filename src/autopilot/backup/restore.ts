@@ -1,9 +1,9 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import type {
   RestoreContext,
   RestoreResult,
@@ -13,18 +13,18 @@ import type {
   RestoreRequest,
   RestoreTarget,
 } from '../core/drivers/restorer.js'
-import {Monitor} from '../monitoring/monitor.js'
 import {isWithin} from '../core/programs/paths.js'
+import {restoreOutput} from '../core/runs/output.js'
 import {ServiceRuns, type RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {StepOutcome} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
+import {Monitor} from '../monitoring/monitor.js'
 import {openBackup} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
-import {restoreOutput} from '../core/runs/output.js'
-import type {Backup} from '../core/state/catalog-records.js'
 
 /** How long to wait for a restored service to pass its health checks. */
 const STARTUP_MS = 300_000

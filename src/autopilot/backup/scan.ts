@@ -1,25 +1,14 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {compact} from '../../domain/compact.js'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination, Listed, Listing} from '../core/drivers/destination.js'
-import {
-  fromRecord,
-  isPlaceholder,
-  type Measurement,
-  type Observation,
-  type Receipt,
-  type Replica,
-  type Backup,
-} from '../core/state/catalog-records.js'
-import {expiredReplicas, heldReplicas} from './catalog/retention.js'
-import {foreignBackup} from './catalog/selection.js'
-import {assess} from './catalog/verdict.js'
 import {addressOf} from '../core/programs/program.js'
 import {isExternalRun, isUnreachableFailure} from '../core/settings/run.js'
 import {
@@ -30,11 +19,22 @@ import {
   targetsOf,
   type BackupTarget,
 } from '../core/settings/target.js'
+import {
+  fromRecord,
+  isPlaceholder,
+  type Measurement,
+  type Observation,
+  type Receipt,
+  type Replica,
+  type Backup,
+} from '../core/state/catalog-records.js'
+import type {Owner} from '../core/state/catalog.js'
 import {holdBypassed} from './bypassed.js'
+import {expiredReplicas, heldReplicas} from './catalog/retention.js'
+import {foreignBackup} from './catalog/selection.js'
+import {assess} from './catalog/verdict.js'
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
-import type {Owner} from '../core/state/catalog.js'
-import type {StorageAccess} from '../../domain/cluster/stalled.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that

@@ -1,10 +1,10 @@
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {ALL_SERVICES} from './catalog/findings.js'
-import type {FindingDraft} from '../core/state/catalog-records.js'
 import type {UncoveredItem} from '../core/drivers/source.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import type {FindingDraft} from '../core/state/catalog-records.js'
+import {ALL_SERVICES} from './catalog/findings.js'
 import {reportFindings} from './findings.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 
 /**
  * How many items to name in an alert about data that is not backed up. It is small, because alerts are read on a phone.

@@ -1,8 +1,8 @@
 import type {Autopilot} from '../core/autopilot.js'
-import type {Hold, Replica} from '../core/state/catalog-records.js'
-import {assess, isUsable} from './catalog/verdict.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {BackupTarget} from '../core/settings/target.js'
+import type {Hold, Replica} from '../core/state/catalog-records.js'
+import {assess, isUsable} from './catalog/verdict.js'
 
 const RECENT_UPDATES = 200
 

@@ -1,18 +1,19 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
+import {prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
-import {dailyShare, MAX_CATCH_UP_DAYS} from './catalog/read-back.js'
+import {Transfers} from '../core/runs/transfers.js'
+import type {BackupTarget} from '../core/settings/target.js'
 import type {Receipt, Backup} from '../core/state/catalog-records.js'
+import {StoredValue} from '../core/state/stored-value.js'
+import {dailyShare, MAX_CATCH_UP_DAYS} from './catalog/read-back.js'
 import {heldReplicas} from './catalog/retention.js'
 import {UNSIGNED} from './catalog/selection.js'
 import {assess} from './catalog/verdict.js'
-import {Transfers} from '../core/runs/transfers.js'
-import type {BackupTarget} from '../core/settings/target.js'
-import {formerAddressHint} from './lookup.js'
 import {
   repairHint,
   reportFindings,
@@ -23,9 +24,8 @@ import {
   targetsOnSameDevice,
 } from './findings.js'
 import {probeTargets} from './immutability.js'
+import {formerAddressHint} from './lookup.js'
 import {ScanBatch, scanTarget} from './scan.js'
-import {StoredValue} from '../core/state/stored-value.js'
-import {prose} from '../../domain/text/advice.js'
 
 /** When the next old backup should be read again, in ms since 1970, by target and disk. */
 const READ_BACK_DUE = new StoredValue<number>('read-back-due')

@@ -1,13 +1,13 @@
-import {formatTime} from '../../domain/time/format.js'
+import type {BaseCommand} from '../../cli/base-command.js'
 import {printable} from '../../cli/output/text-width.js'
 import {terminalWidth, wrapProse} from '../../cli/output/wrap.js'
-import type {Backup} from '../core/state/catalog-records.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
+import {formatTime} from '../../domain/time/format.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
+import type {RestoreCapabilities} from '../core/drivers/restorer.js'
+import type {Backup} from '../core/state/catalog-records.js'
 import type {Choice, Question} from '../restore/choice.js'
 import {questionTexts, type BackupOption} from '../restore/question.js'
-import type {RestoreCapabilities} from '../core/drivers/restorer.js'
-import type {BaseCommand} from '../../cli/base-command.js'
-import {prose, type Prose} from '../../domain/text/advice.js'
 
 /** Says what a restore does with data that is newer than the backup. */
 export function newerDataText(

@@ -3,13 +3,12 @@ import fs from 'node:fs'
 import {isIP} from 'node:net'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
-
-import {replaceFile} from '../../config/replace-file.js'
 import type {AppEnvironment} from '../../config/locations.js'
+import {replaceFile} from '../../config/replace-file.js'
 import {selfSignedCertificate, type Certificate} from '../../domain/access/certificate.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {addressOf, CERTIFICATE_FILE, reachableHosts, type ServeFlags} from './serve.js'
 import {readPrivateFile} from '../server/dashboard/access/credentials.js'
+import {addressOf, CERTIFICATE_FILE, reachableHosts, type ServeFlags} from './serve.js'
 
 const KEY_FILE = 'dashboard-key.pem'
 /** The self-signed certificate is long-lived, because clients pin it and must be reconfigured after each renewal. */

@@ -2,15 +2,14 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-
 import {loadContext} from '../../cli/connect.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../config/resolve-context.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {normalizeEndpoint} from '../../domain/text/fingerprint.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {normalizeEndpoint} from '../../domain/text/fingerprint.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 
 /**

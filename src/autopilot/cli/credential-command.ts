@@ -1,8 +1,8 @@
 import type {Certificate} from '../../domain/access/certificate.js'
 import {pushServices} from '../monitoring/checks/push.js'
+import {CredentialFiles} from '../server/dashboard/access/credentials.js'
 import {AutopilotCommand} from './command.js'
 import type {ServeFlags} from './serve.js'
-import {CredentialFiles} from '../server/dashboard/access/credentials.js'
 
 /** Base class for commands that use the dashboard's tokens or TLS certificate. */
 export abstract class CredentialCommand extends AutopilotCommand {

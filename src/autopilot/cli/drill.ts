@@ -1,13 +1,12 @@
 import {err, type Result} from 'neverthrow'
-
-import {formatTimeWithZone} from '../../domain/time/format.js'
 import type {Prompt} from '../../cli/terminal/prompt.js'
-import {didYouMean} from '../../domain/text/suggest.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {Drills, type ManualStep} from '../restore/drills.js'
 import type {RunOptions, RunResult} from '../core/runs/service-runs.js'
 import {drillText, isTooSlow, type Drill} from '../core/settings/drill.js'
+import {Drills, type ManualStep} from '../restore/drills.js'
 import type {RunTexts, RunReport} from './command.js'
 
 export const DRILLS: RunTexts<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}

@@ -3,12 +3,12 @@ import path from 'node:path'
 import {downloadedText, planDownload} from '../../cli/backup/download.js'
 import {runChange} from '../../cli/change.js'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {checkRestoreFlags, restorePath, type RestoreCommand} from './chosen-backup.js'
-import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 
 /**
  * Restores one file or folder of a Proxmox guest to this machine. If the files in the backup cannot be read, ends the

@@ -1,12 +1,11 @@
 import path from 'node:path'
 import type {Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {createLoginLink, type LoginLink} from '../server/dashboard/access/login-codes.js'
 import {dashboardBaseUrl, type DashboardAddress} from '../core/state/daemons.js'
 import {readDashboardToken} from '../server/dashboard/access/credentials.js'
+import {createLoginLink, type LoginLink} from '../server/dashboard/access/login-codes.js'
 
 interface DashboardLogin extends LoginLink {
   /** Base URL of the dashboard, without a login code. */

@@ -1,16 +1,16 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
+import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {MissingFiles, RestorePlan} from '../core/drivers/restorer.js'
+import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findPath} from '../restore/browse/listing.js'
-import {performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
 import {withDate} from './backup-question.js'
+import {performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
 import {restoreLine} from './restore-line.js'
-import {restoreOutput} from '../core/runs/output.js'
-import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 
 interface Planned {
   readonly order: RestoreJob

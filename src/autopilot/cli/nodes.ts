@@ -1,18 +1,17 @@
 import {err, type Result} from 'neverthrow'
-
 import {moveText, section} from '../../cli/node/move-command.js'
 import {policyOf} from '../../cli/placement-flags.js'
 import type {ContextSettings} from '../../config/configuration.js'
-import {journalsOf} from '../../config/state/drain-journals.js'
 import type {AppEnvironment} from '../../config/locations.js'
+import {bootId} from '../../config/process/identity.js'
+import {journalsOf} from '../../config/state/drain-journals.js'
 import type {Failure} from '../../domain/failure.js'
-import type {Autopilot} from '../core/autopilot.js'
 import {maxBackupAge} from '../backup/catalog/schedule.js'
 import {assess} from '../backup/catalog/verdict.js'
+import type {Autopilot} from '../core/autopilot.js'
 import {primaryTargets} from '../core/settings/target.js'
-import {NodeUpgradeService, type NodeUpgradePlan} from '../updates/nodes/service.js'
-import {bootId} from '../../config/process/identity.js'
 import {updatesText} from '../core/settings/update.js'
+import {NodeUpgradeService, type NodeUpgradePlan} from '../updates/nodes/service.js'
 
 /** Time limit for migrating all guests off a node or back to it, which may involve copying disks. */
 const TIMEOUT_MS = 4 * 3_600_000

@@ -5,13 +5,16 @@ import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {holdBypassed} from '../backup/bypassed.js'
+import {rememberRecoveryFile} from '../config/load.js'
+import type {Autopilot} from '../core/autopilot.js'
 import {isWithin, localPath} from '../core/programs/paths.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 import {PRIMARY} from '../core/settings/target.js'
 import {nodeShell} from '../platforms/proxmox/volume-files.js'
-import type {Autopilot} from '../core/autopilot.js'
-import {rememberRecoveryFile} from '../config/load.js'
+import type {Bundle} from '../restore/bundle/bundle.js'
+import {installAutopilot, startCommand} from '../restore/recover/finish.js'
 import {planWithGuests, sshObstacle} from '../restore/recover/guests.js'
+import {holdBackup} from '../restore/recover/kept.js'
 import {
   checkMoves,
   checkNewRoot,
@@ -22,20 +25,17 @@ import {
   parseMoves,
   type Moves,
 } from '../restore/recover/moves.js'
-import {holdBackup} from '../restore/recover/kept.js'
+import {addStoredGuests, type OpenedRecovery} from '../restore/recover/open.js'
+import type {RecoveryHost} from '../restore/recover/read-bundle.js'
 import {lastMoves, recordedPlan, resultOf} from '../restore/recover/records.js'
 import {recoveryReport} from '../restore/recover/report.js'
 import {RecoveryRuns, type RecoveryOptions} from '../restore/recover/runs.js'
 import {searchStorages} from '../restore/recover/search.js'
 import {addStorages, missingStorages} from '../restore/recover/storages.js'
 import {restoreStep, STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover/types.js'
-import type {Bundle} from '../restore/bundle/bundle.js'
-import {AutopilotCommand} from './command.js'
-import {installAutopilot, startCommand} from '../restore/recover/finish.js'
-import {addStoredGuests, type OpenedRecovery} from '../restore/recover/open.js'
-import type {RecoveryHost} from '../restore/recover/read-bundle.js'
-import {isComplete, planDocument, planText, reportText} from './output/recovery.js'
 import {currentContext} from './cluster-context.js'
+import {AutopilotCommand} from './command.js'
+import {isComplete, planDocument, planText, reportText} from './output/recovery.js'
 
 /** Base class for the commands that plan or run a recovery. */
 export abstract class RecoveryCommand extends AutopilotCommand {

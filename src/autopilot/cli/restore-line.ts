@@ -2,14 +2,14 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {textFlag} from '../../cli/flags.js'
+import type {FlagValues} from '../../cli/list-command.js'
 import {overcommitDataFlag} from '../../cli/placement-flags.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {homelab, joinProse, type Advice} from '../../domain/text/advice.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
 import type {backupFlags} from './chosen-backup.js'
-import type {FlagValues} from '../../cli/list-command.js'
-import {homelab, joinProse, type Advice} from '../../domain/text/advice.js'
 
 /** The flags that say where and how `autopilot restore` writes. */
 export const placeFlags = {

@@ -1,10 +1,13 @@
 /** The lists that guide a user through `autopilot restore` without arguments. */
+
 import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import type {FlagValues} from '../../cli/list-command.js'
 import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
-import {formatTime} from '../../domain/time/format.js'
+import {compact} from '../../domain/compact.js'
+import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
+import {formatTime} from '../../domain/time/format.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {MissingFiles} from '../core/drivers/restorer.js'
@@ -15,13 +18,11 @@ import {findVersions, type Versions} from '../platforms/files/versions.js'
 import {findPath} from '../restore/browse/listing.js'
 import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
-import type {AutopilotCommand} from './command.js'
 import {newerDataText} from './backup-question.js'
-import {planMissing} from './missing-files.js'
 import type {backupFlags} from './chosen-backup.js'
+import type {AutopilotCommand} from './command.js'
+import {planMissing} from './missing-files.js'
 import type {placeFlags} from './restore-line.js'
-import type {FlagValues} from '../../cli/list-command.js'
-import {compact} from '../../domain/compact.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10

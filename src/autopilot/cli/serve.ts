@@ -2,14 +2,13 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {Flags, type Interfaces} from '@oclif/core'
-
 import {CommandError} from '../../cli/command-error.js'
 import {textFlag} from '../../cli/flags.js'
 import {failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {THEME_STYLE} from '../../domain/text/theme.js'
 import {NO_CHANNEL} from '../core/settings/notification.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
-import type {Prose} from '../../domain/text/advice.js'
 
 /** Matches `127.0.0.1:8417` and `[::1]:8417`. */
 const ADDRESS = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/

@@ -2,7 +2,6 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, type Result} from 'neverthrow'
-
 import {recognizeSimulator} from '../../cli/simulator/recognize.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'

@@ -1,15 +1,15 @@
 import {err, ok, type Result} from 'neverthrow'
 import {Document, Scalar, visit} from 'yaml'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import type {Programs} from '../core/programs/program.js'
+import {validName} from '../core/settings/known-guest.js'
 import type {Declaration, FoundService, HostSetup} from '../platforms/host-kind.js'
 import {HOSTS} from '../platforms/host-kinds.js'
 import type {AutopilotDraft} from '../platforms/proxmox/discovery.js'
-import type {Programs} from '../core/programs/program.js'
-import {validName} from '../core/settings/known-guest.js'
 import {pluginOf} from './plugins.js'
-import {homelab, prose} from '../../domain/text/advice.js'
-import {compact} from '../../domain/compact.js'
 
 type Fields = Readonly<Record<string, unknown>>
 

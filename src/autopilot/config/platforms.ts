@@ -1,6 +1,6 @@
 import {addressOf, hostOf} from '../core/programs/program.js'
-import {kindOf} from '../platforms/service-kinds.js'
 import type {Platform} from '../core/settings/platform.js'
+import {kindOf} from '../platforms/service-kinds.js'
 import type {RawService} from './schema.js'
 
 /**

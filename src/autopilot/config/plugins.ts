@@ -1,15 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-
-import type {Failure} from '../../domain/failure.js'
-import {parseDuration} from '../../domain/time/duration.js'
-import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {changedSinceApproval} from '../../config/approved-copy.js'
 import {guardFile, guardFolder} from '../../config/file-guard.js'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
-import type {Plugin} from '../core/programs/plugin.js'
+import type {Failure} from '../../domain/failure.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
+import {parseDuration} from '../../domain/time/duration.js'
 import type {ConfigContext} from '../core/config-context.js'
+import type {Plugin} from '../core/programs/plugin.js'
 
 const FOLDER = 'plugins.d'
 const HOUR_MS = 3_600_000

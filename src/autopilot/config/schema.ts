@@ -1,9 +1,12 @@
 import * as z from 'zod/mini'
 import type {$ZodType} from 'zod/v4/core'
-
+import {KEEP_RULES} from '../../domain/backup/retention.js'
 import {described, optional, titled} from '../../domain/described.js'
-import {EVENT_GROUPS, EVENT_NAMES} from '../core/settings/notification.js'
-import {COMPRESSIONS, PRIORITIES, DEFAULT_TEST_SCHEDULE} from '../core/settings/settings.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {parseSize} from '../../domain/text/size.js'
+import {isSchedule} from '../../domain/time/schedule.js'
+import {isTimeZone} from '../../domain/time/zone.js'
+import {parseReadBack} from '../backup/catalog/read-back.js'
 import {
   count,
   duration,
@@ -18,21 +21,17 @@ import {
   webAddress,
   words,
 } from '../core/settings/fields.js'
-import {parseReadBack} from '../backup/catalog/read-back.js'
-import {CHECKS} from '../platforms/check-kinds.js'
+import {parseExcept} from '../core/settings/known-guest.js'
+import {EVENT_GROUPS, EVENT_NAMES} from '../core/settings/notification.js'
+import {COMPRESSIONS, PRIORITIES, DEFAULT_TEST_SCHEDULE} from '../core/settings/settings.js'
+import {PACKAGE_MANAGERS} from '../core/settings/update.js'
 import {isSecret, type ChannelKind} from '../notifications/channels/kind.js'
 import {CHANNELS} from '../notifications/channels/list.js'
-import {SERVICES} from '../platforms/service-kinds.js'
-import {fileSettings} from '../platforms/files/settings.js'
-import {PRESET_NAMES} from '../platforms/files/presets.js'
-import {parseExcept} from '../core/settings/known-guest.js'
-import {parseVmidSpan} from '../../domain/guest/vmid.js'
-import {parseSize} from '../../domain/text/size.js'
-import {PACKAGE_MANAGERS} from '../core/settings/update.js'
-import {KEEP_RULES} from '../../domain/backup/retention.js'
-import {isSchedule} from '../../domain/time/schedule.js'
-import {isTimeZone} from '../../domain/time/zone.js'
+import {CHECKS} from '../platforms/check-kinds.js'
 import {esxiHostSchema} from '../platforms/esxi/config.js'
+import {PRESET_NAMES} from '../platforms/files/presets.js'
+import {fileSettings} from '../platforms/files/settings.js'
+import {SERVICES} from '../platforms/service-kinds.js'
 
 /** The schema of the config file. Rules that involve several keys are in `validation.ts`. */
 

@@ -1,12 +1,16 @@
 import path from 'node:path'
+import {defined} from '../../domain/defined.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {parseDuration} from '../../domain/time/duration.js'
+import {secretOf, type ConfigContext} from '../core/config-context.js'
+import {secretCommandEnvironment} from '../core/programs/environment.js'
+import {secretsOf, type Plugin} from '../core/programs/plugin.js'
+import {hostOf, type RemoteHost} from '../core/programs/program.js'
+import type {DeclaredDatabase} from '../core/settings/database.js'
 import {inDependencyOrder, type Drill} from '../core/settings/drill.js'
+import {commandArguments} from '../core/settings/fields.js'
 import {isChecked, type HealthCheck} from '../core/settings/health-check.js'
-import {isSecret, newChannel} from '../notifications/channels/kind.js'
-import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
-import {isProjectCheck} from '../monitoring/checks/probe.js'
-import {kindOf} from '../platforms/service-kinds.js'
-import {isInCluster} from '../core/settings/target.js'
-import {withoutPreset} from '../platforms/files/presets.js'
+import type {KnownGuest} from '../core/settings/known-guest.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../core/settings/notification.js'
 import {
   DEPLOY_DEFAULTS,
@@ -20,16 +24,19 @@ import {
   type ServiceSettings,
   DEFAULT_TEST_SCHEDULE,
 } from '../core/settings/settings.js'
-import type {KnownGuest} from '../core/settings/known-guest.js'
+import {isInCluster} from '../core/settings/target.js'
 import type {UpdateSettings} from '../core/settings/update.js'
-import {parseVmidSpan} from '../../domain/guest/vmid.js'
-import {defined} from '../../domain/defined.js'
-import {parseDuration} from '../../domain/time/duration.js'
-import {commandArguments} from '../core/settings/fields.js'
-import {backupOf, copiesOf, ineffectiveBackupKeys} from './backup-settings.js'
-import {expandHypervisor, type LongForm} from './hypervisor.js'
+import {isProjectCheck} from '../monitoring/checks/probe.js'
+import {isSecret, newChannel} from '../notifications/channels/kind.js'
+import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
+import {kindOf as kindOfCheck, insideCheck} from '../platforms/check-kinds.js'
 import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
+import {withoutPreset} from '../platforms/files/presets.js'
+import type {RawDatabase} from '../platforms/files/settings.js'
+import {kindOf} from '../platforms/service-kinds.js'
+import {backupOf, copiesOf, ineffectiveBackupKeys} from './backup-settings.js'
 import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
+import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {platformOf} from './platforms.js'
 import {pluginOf} from './plugins.js'
 import type {
@@ -42,13 +49,6 @@ import type {
   RawService,
   RawUpdate,
 } from './schema.js'
-import {secretCommandEnvironment} from '../core/programs/environment.js'
-import type {RawDatabase} from '../platforms/files/settings.js'
-import type {DeclaredDatabase} from '../core/settings/database.js'
-import {secretOf, type ConfigContext} from '../core/config-context.js'
-import {hostOf, type RemoteHost} from '../core/programs/program.js'
-import {secretsOf, type Plugin} from '../core/programs/plugin.js'
-import {kindOf as kindOfCheck, insideCheck} from '../platforms/check-kinds.js'
 
 type RawMonitoring = NonNullable<RawCommon['monitoring']>
 

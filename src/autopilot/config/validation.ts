@@ -1,14 +1,14 @@
+import type {Violation} from '../../config/format/cross-checks.js'
+import {SECRET_SOURCES} from '../core/settings/fields.js'
+import {command} from '../monitoring/checks/command.js'
 import {isSecret} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
-import {command} from '../monitoring/checks/command.js'
-import {SECRET_SOURCES} from '../core/settings/fields.js'
+import {kindOf} from '../platforms/check-kinds.js'
 import {compose} from '../platforms/docker/service.js'
+import {withoutPreset} from '../platforms/files/presets.js'
+import {fileSettings} from '../platforms/files/settings.js'
 import type {ServiceKind} from '../platforms/service-kind.js'
 import {SERVICES} from '../platforms/service-kinds.js'
-import {fileSettings} from '../platforms/files/settings.js'
-import {withoutPreset} from '../platforms/files/presets.js'
-import type {Violation} from '../../config/format/cross-checks.js'
-import {kindOf} from '../platforms/check-kinds.js'
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -1,8 +1,8 @@
+import {commandLinesIn, Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
+import type {Token} from '../../domain/text/command-line.js'
+import {splitProse} from './prose-lines.js'
 import {CLUSTER, serviceOf, type Monitored} from './settings/monitored.js'
 import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
-import {commandLinesIn, Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
-import {splitProse} from './prose-lines.js'
-import type {Token} from '../../domain/text/command-line.js'
 
 interface AlertText {
   /** The service, node or other subject of the alert. The title starts with this name. */

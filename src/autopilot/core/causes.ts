@@ -1,4 +1,5 @@
 /** Decides which findings are only consequences of another one, so that one cause is one finding. */
+
 import type {AuditCode} from '../../domain/audit/codes.js'
 import type {StoredFinding, FindingCode} from './state/catalog-records.js'
 

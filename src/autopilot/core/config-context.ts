@@ -1,11 +1,11 @@
 import path from 'node:path'
 import {parseEnv} from 'node:util'
 import type {Result} from 'neverthrow'
+import {absolute, sourceOf, type Folders} from '../../config/format/settings-of.js'
+import {readSecretFile, resolveSecret, type SecretEnvironment} from '../../config/resolve-secret.js'
+import type {ApprovedProject} from '../../domain/access/approved-project.js'
 import type {Failure} from '../../domain/failure.js'
 import {utf8Text} from '../../domain/text/bytes.js'
-import {readSecretFile, resolveSecret, type SecretEnvironment} from '../../config/resolve-secret.js'
-import {absolute, sourceOf, type Folders} from '../../config/format/settings-of.js'
-import type {ApprovedProject} from '../../domain/access/approved-project.js'
 import type {ReadSecret} from './settings/settings.js'
 
 export interface ConfigContext extends SecretEnvironment, Folders {

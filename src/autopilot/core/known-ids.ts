@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from './autopilot.js'
 import {StoredValue} from './state/stored-value.js'
-import {ignoreFailure} from '../../domain/minor-failure.js'
 
 /** The contents of `Installation.destinationsFile`: values by name and key. */
 const fileSchema = z.record(z.string(), z.record(z.string(), z.unknown()))

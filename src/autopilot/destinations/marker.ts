@@ -6,11 +6,11 @@ import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose, runOn, type Advice, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {DESTINATION_MARKER} from '../core/drivers/metadata.js'
-import type {DestinationSettings} from '../core/settings/settings.js'
 import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
-import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
+import {DESTINATION_MARKER} from '../core/drivers/metadata.js'
 import {KnownIds} from '../core/known-ids.js'
+import type {DestinationSettings} from '../core/settings/settings.js'
+import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 
 /**
  * The marker IDs of the disks that a backup folder may be on, oldest first, by path. An empty list means that the IDs

@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
+import {compact} from '../../domain/compact.js'
 import {SEVERITIES} from '../../domain/finding.js'
 import {FINDING_CODES, type Summary} from '../core/state/catalog-records.js'
-import {compact} from '../../domain/compact.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))

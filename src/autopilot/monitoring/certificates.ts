@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {CheckProblem} from '../core/drivers/check.js'
@@ -6,7 +7,6 @@ import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import {Outbox} from '../notifications/outbox.js'
 import type {Observation} from './up-or-down.js'
-import {compact} from '../../domain/compact.js'
 
 /** What one health check found. */
 export interface CheckOutcome {

@@ -1,6 +1,6 @@
 import {ResultAsync, type Result} from 'neverthrow'
-import {daysUntilFull, type StoragePoint} from './forecast.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
@@ -10,7 +10,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import {within} from '../../services/operation/within.js'
 import {Service} from '../../services/service.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {asReported} from '../../domain/cluster/stalled.js'
+import {daysUntilFull, type StoragePoint} from './forecast.js'
 
 /** The cluster data that health checks need: nodes, guests, storages and quorum. */
 export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {

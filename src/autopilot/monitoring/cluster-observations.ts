@@ -1,18 +1,18 @@
 import type {Result} from 'neverthrow'
+import {stallReason} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {NEW_LOGIN} from '../../domain/doctor/finding.js'
 import {ALMOST_FULL, fullStorages} from '../../domain/doctor/storage-rules.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
-import type {Observation} from './up-or-down.js'
+import type {Health} from '../core/settings/health.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
-import type {Health} from '../core/settings/health.js'
-import {stallReason} from '../../domain/cluster/stalled.js'
-import {homelab} from '../../domain/text/advice.js'
+import type {Observation} from './up-or-down.js'
 
 export const API = monitored('api')
 const QUORUM = monitored('quorum')

@@ -1,8 +1,8 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Observation} from './up-or-down.js'
 import {monitored, serviceOf, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
+import type {Observation} from './up-or-down.js'
 
 export function hasComponents(autopilot: Autopilot, {checks}: ServiceChecks): boolean {
   return checks.some((check) => autopilot.checkKind(check).components !== undefined)

@@ -1,7 +1,7 @@
 import {isChecked} from '../core/settings/health-check.js'
+import type {Health} from '../core/settings/health.js'
 import {CLUSTER, monitored, serviceOf} from '../core/settings/monitored.js'
 import type {MonitoringSettings} from '../core/settings/settings.js'
-import type {Health} from '../core/settings/health.js'
 import {watchedCertificates} from './certificates.js'
 
 /** A health check result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */

@@ -1,4 +1,5 @@
 /** Monitors Docker itself, so that a stopped daemon sends one alert instead of one for each of its services. */
+
 import type {Autopilot} from '../core/autopilot.js'
 import {addressOf, DOCKER_DOWN} from '../core/programs/program.js'
 import {DOCKER_DOWN_TEXT, monitored, type Monitored} from '../core/settings/monitored.js'

@@ -1,8 +1,8 @@
 import {defined} from '../../domain/defined.js'
+import type {Prose} from '../../domain/text/advice.js'
+import type {HealthState, Health} from '../core/settings/health.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
-import type {HealthState, Health} from '../core/settings/health.js'
-import type {Prose} from '../../domain/text/advice.js'
 
 export interface HealthRow {
   readonly name: string

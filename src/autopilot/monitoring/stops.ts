@@ -1,3 +1,4 @@
+import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
@@ -5,7 +6,6 @@ import {monitored, serviceInName} from '../core/settings/monitored.js'
 import type {NextStep} from '../core/settings/notification.js'
 import type {Subject} from '../core/state/messages.js'
 import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
-import {homelab} from '../../domain/text/advice.js'
 
 interface DeclaredStop extends Pick<Activity, 'starts'> {
   /** When the service had stopped, in ms since 1970. */

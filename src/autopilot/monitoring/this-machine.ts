@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import os from 'node:os'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -9,7 +10,6 @@ import {isInCluster, targetsOf, type BackupTarget} from '../core/settings/target
 import {Outbox} from '../notifications/outbox.js'
 import {MAX_MEMORY} from './cluster-observations.js'
 import type {Observation} from './up-or-down.js'
-import {compact} from '../../domain/compact.js'
 
 export const NO_RESPONSE = 'does not answer'
 

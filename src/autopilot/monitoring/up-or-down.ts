@@ -4,9 +4,9 @@ import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
+import type {Health, MaintenanceWindow} from '../core/settings/health.js'
 import {monitored, SPACE, type Monitored} from '../core/settings/monitored.js'
 import type {NextStep, ProblemEvent} from '../core/settings/notification.js'
-import type {Health, MaintenanceWindow} from '../core/settings/health.js'
 
 /** The result of one health check. */
 export interface Observation extends Monitored {

@@ -1,7 +1,7 @@
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import type {Channel} from '../core/settings/settings.js'
 import type {AutopilotState} from '../core/state/state.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** Returns the name under which a notification channel's own failures are reported and stored. */
 export const nameOf = ({name}: Channel): string => `channel ${name}`

@@ -1,4 +1,5 @@
 /** Decides whether an alert is only a consequence of a problem that the user has been told about. */
+
 import {kindOfEvent} from '../core/settings/notification.js'
 import type {SubjectChange} from '../core/state/messages.js'
 

@@ -3,15 +3,15 @@ import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
+import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
+import {nextStep, type Alert} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
 import {serviceInName} from '../core/settings/monitored.js'
+import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
 import type {Channel} from '../core/settings/settings.js'
 import {dashboardBaseUrl, isLoopbackUrl} from '../core/state/daemons.js'
 import type {StoredNotification} from '../core/state/messages.js'
-import {nextStep, type Alert} from '../core/alert.js'
-import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 
 const RETRY_MS = 30_000
 /** If a channel has queued notifications with more than this many different causes, they are sent as one digest. */

@@ -1,9 +1,9 @@
-import {highestSeverity, kindOfEvent, type Notification, type Phase} from '../core/settings/notification.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
+import {highestSeverity, kindOfEvent, type Notification, type Phase} from '../core/settings/notification.js'
 import type {SubjectChange} from '../core/state/messages.js'
-import {compact} from '../../domain/compact.js'
 
 /** The last notification that a channel received about one problem, such as the health of a service. */
 export interface LastReceived {

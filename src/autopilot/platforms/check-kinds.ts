@@ -1,17 +1,17 @@
+import type {CheckKind, InsideCheck} from '../core/drivers/check.js'
+import type {HealthCheck} from '../core/settings/health-check.js'
 import {command} from '../monitoring/checks/command.js'
-import {compose} from './docker/compose/check.js'
 import {dns} from '../monitoring/checks/dns.js'
-import {docker} from './docker/container-check.js'
 import {guest} from '../monitoring/checks/guest.js'
 import {http} from '../monitoring/checks/http.js'
-import type {CheckKind, InsideCheck} from '../core/drivers/check.js'
 import {ping} from '../monitoring/checks/ping.js'
 import {plugin} from '../monitoring/checks/plugin.js'
 import {push} from '../monitoring/checks/push.js'
 import {systemd} from '../monitoring/checks/systemd.js'
 import {tcp} from '../monitoring/checks/tcp.js'
+import {compose} from './docker/compose/check.js'
+import {docker} from './docker/container-check.js'
 import {unraid} from './unraid/check.js'
-import type {HealthCheck} from '../core/settings/health-check.js'
 
 /** All types of health checks, in the order in which the documentation lists them. */
 export const CHECKS: readonly CheckKind[] = [

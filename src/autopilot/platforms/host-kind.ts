@@ -1,13 +1,13 @@
 import type {Result, ResultAsync} from 'neverthrow'
-import type {Prose} from '../../domain/text/advice.js'
 import type {Failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import type {Clock} from '../../domain/time/clock.js'
 import type {Plugin} from '../core/programs/plugin.js'
 import type {Programs} from '../core/programs/program.js'
-import type {Fields, Found} from './service-kind.js'
 import type {Consistency} from '../core/settings/database.js'
-import type {EsxiHost} from './esxi/settings.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import type {EsxiHost} from './esxi/settings.js'
+import type {Fields, Found} from './service-kind.js'
 
 /** A service that `autopilot init` has discovered on a host. */
 export interface FoundService extends Found {

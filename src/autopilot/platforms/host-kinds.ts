@@ -1,5 +1,5 @@
-import {computer} from './files/discovery.js'
 import {esxi} from './esxi/host-kind.js'
+import {computer} from './files/discovery.js'
 import type {HostKind} from './host-kind.js'
 import {plugin} from './plugin/discovery.js'
 

@@ -1,9 +1,9 @@
-import {fanOut} from '../../services/operation/fan-out.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {prose, type Prose} from '../../domain/text/advice.js'
+import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {blocksJob, limitationText, type Limitation} from '../core/settings/limitation.js'
 import {kindOf} from './service-kinds.js'
-import {prose, type Prose} from '../../domain/text/advice.js'
 
 interface LimitationReport {
   readonly limitations: readonly (Limitation & {readonly service: string})[]

@@ -1,13 +1,12 @@
 import type {Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import type {PowerChange} from '../core/drivers/hypervisor.js'
-import {StoppedContainers} from './files/stopped-containers.js'
-import {kindOf} from './service-kinds.js'
+import {ServiceRuns, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import {inDependencyOrder} from '../core/settings/drill.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {ServiceRuns, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import {declareStop, endStop} from '../monitoring/stops.js'
+import {StoppedContainers} from './files/stopped-containers.js'
+import {kindOf} from './service-kinds.js'
 
 export interface PowerResult {
   readonly service: string

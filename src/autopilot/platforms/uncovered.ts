@@ -1,16 +1,16 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {UncoveredData, UncoveredItem} from '../core/drivers/source.js'
-import {inspectVolumes, readApplication, readVolumes} from './docker/application.js'
-import {isSystemPath, type Container} from './docker/compose/types.js'
-import {runDocker} from './docker/containers.js'
-import {discoverApplications} from './docker/discovery.js'
 import {isWithin, query} from '../core/programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../core/programs/program.js'
 import {validName} from '../core/settings/known-guest.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {inspectVolumes, readApplication, readVolumes} from './docker/application.js'
+import {isSystemPath, type Container} from './docker/compose/types.js'
+import {runDocker} from './docker/containers.js'
+import {discoverApplications} from './docker/discovery.js'
 
 /** Shell script that prints which of the given paths contain data. An unreadable volume is assumed to contain data. */
 const WITH_DATA = `for path; do

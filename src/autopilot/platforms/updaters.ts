@@ -4,10 +4,10 @@ import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isImageUpdate, type Updater} from '../core/settings/update.js'
-import {composeUpdater} from './docker/updates/compose.js'
 import {hostUpdater} from '../updates/hosts.js'
-import {unraidUpdater} from './unraid/updates.js'
+import {composeUpdater} from './docker/updates/compose.js'
 import {kindOf} from './service-kinds.js'
+import {unraidUpdater} from './unraid/updates.js'
 
 /** Returns the command that turns on updates for a service, with the most common strategy for its type. */
 export function addUpdatesCommand({compose, name}: ServiceSettings): Advice {

@@ -2,16 +2,17 @@
  * The gate of `restore`, `recover` and the dashboard: selects a backup, and returns a question in its place if it is in
  * doubt. Restore tests and rollbacks do not use this. The rules are in docs/guides/backup/findings.md.
  */
+
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {isInFuture} from '../../domain/time/clock.js'
+import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
+import {heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
 import type {Backup} from '../core/state/catalog-records.js'
-import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
-import {heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import {findPath} from './browse/listing.js'
 import {evidenceFor} from './evidence.js'
 import {

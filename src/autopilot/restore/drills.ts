@@ -1,12 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-
-import {drillReport, isManual, stepNames, type Drill, type DrillReport} from '../core/settings/drill.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import type {Step} from '../core/state/state.js'
 import {isNotTestable} from '../backup/catalog/test-outcome.js'
-import {testLimitation, RestoreTests, type RestoreTestResult} from './restore-tests/runs.js'
 import {Runs, type Notice, type RunOptions} from '../core/runs/service-runs.js'
+import {drillReport, isManual, stepNames, type Drill, type DrillReport} from '../core/settings/drill.js'
+import type {Step} from '../core/state/state.js'
+import {testLimitation, RestoreTests, type RestoreTestResult} from './restore-tests/runs.js'
 
 interface DrillOptions extends RunOptions {
   /** Asks the user to carry out a manual step of a disaster recovery drill, such as plugging in a disk. */

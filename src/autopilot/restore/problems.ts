@@ -1,4 +1,5 @@
 /** The doubts about a backup. `choice.ts` turns them into a question. */
+
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {isNewer} from '../backup/catalog/selection.js'
 import {pathOfSubject} from '../backup/changes/wording.js'

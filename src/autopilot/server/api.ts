@@ -1,22 +1,21 @@
 import type {Context, Hono} from 'hono'
 import {streamSSE} from 'hono/streaming'
 import type {Result} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {jsonOutput} from '../../domain/text/suggestions.js'
+import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {stepOutput} from '../core/runs/output.js'
 import {visitorOf} from './dashboard/access/guard.js'
 import {Changes} from './dashboard/data/changes.js'
 import type {ClusterCache} from './dashboard/data/cluster-cache.js'
 import type {Facts} from './dashboard/data/facts.js'
 import type {SlowFacts} from './dashboard/data/slow-facts.js'
-import {Metrics} from './metrics.js'
 import {refuse} from './dashboard/refuse.js'
 import {rangeOf} from './dashboard/request.js'
-import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
-import {stepOutput} from '../core/runs/output.js'
 import type {Site} from './dashboard/site.js'
-import {jsonOutput} from '../../domain/text/suggestions.js'
+import {Metrics} from './metrics.js'
 
 const HEARTBEAT_MS = 15_000
 

@@ -1,14 +1,13 @@
+import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 import {compact} from '../../domain/compact.js'
 import {SEVERITIES} from '../../domain/finding.js'
-import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
-
 import {groupBy} from '../../domain/group-by.js'
 import {copyVerdict} from '../backup/catalog/status.js'
+import type {Autopilot} from '../core/autopilot.js'
 import {runHistory} from '../core/runs/history.js'
+import {Outbox} from '../notifications/outbox.js'
 import type {ClusterCache} from './dashboard/data/cluster-cache.js'
 import type {Facts} from './dashboard/data/facts.js'
-import type {Autopilot} from '../core/autopilot.js'
-import {Outbox} from '../notifications/outbox.js'
 
 const TEST_VALUES = {booted: 1, restored: 1, failed: 0, skipped: undefined, unconfirmed: undefined}
 

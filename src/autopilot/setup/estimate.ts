@@ -1,13 +1,13 @@
+import type {Column} from '../../cli/output/columns.js'
+import {asBytes} from '../../cli/output/human.js'
+import {renderTable} from '../../cli/output/table.js'
+import {compact} from '../../domain/compact.js'
+import {joinProse, type Prose} from '../../domain/text/advice.js'
 import {ASSUMED_CHANGE, GUESTS_IN_RESTIC, type StorageUse} from '../backup/catalog/forecast.js'
 import {downloadLines} from '../backup/forecast.js'
 import {deduplicationText} from '../destinations/estimate/deduplication.js'
 import {useText, type Methods} from '../destinations/estimate/recommendation.js'
 import type {ServiceEstimate, StorageEstimate} from '../destinations/estimate/storage.js'
-import type {Column} from '../../cli/output/columns.js'
-import {asBytes} from '../../cli/output/human.js'
-import {renderTable} from '../../cli/output/table.js'
-import {joinProse, type Prose} from '../../domain/text/advice.js'
-import {compact} from '../../domain/compact.js'
 
 type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
 

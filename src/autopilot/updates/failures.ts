@@ -1,6 +1,6 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {formatTimeWithZone} from '../../domain/time/format.js'
 import {commandLinesIn, homelab, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {RollbackPoint} from '../core/settings/update.js'

@@ -1,9 +1,10 @@
 import {err, ok, type Result} from 'neverthrow'
-import {applyMinAgeToEach, applyMinAgeToAll, delayOthers} from './age.js'
-import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
-import {readPackages, readProblem} from './package-report.js'
-import {APT_PREVIEW, PACKAGES} from './packages.js'
-import {isInstallable, skippedUpdateWarnings} from './found.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
+import {namedScript} from '../../domain/shell/script-name.js'
+import {trimmedLines} from '../../domain/text/lines.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import type {Clock} from '../../domain/time/clock.js'
 import type {
   AgedUpdates,
   AgeRule,
@@ -14,12 +15,11 @@ import type {
   PackageUpdate,
   ScriptUpdate,
 } from '../core/settings/update.js'
-import {fail, type Failure} from '../../domain/failure.js'
-import {ignoreFailure} from '../../domain/minor-failure.js'
-import {namedScript} from '../../domain/shell/script-name.js'
-import {trimmedLines} from '../../domain/text/lines.js'
-import {shellLine} from '../../domain/text/shell-words.js'
-import type {Clock} from '../../domain/time/clock.js'
+import {applyMinAgeToEach, applyMinAgeToAll, delayOthers} from './age.js'
+import {isInstallable, skippedUpdateWarnings} from './found.js'
+import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
+import {readPackages, readProblem} from './package-report.js'
+import {APT_PREVIEW, PACKAGES} from './packages.js'
 
 /**
  * Runs a shell script as root on the service's guest or host, and returns its output. `args` become $0, $1 and so on.

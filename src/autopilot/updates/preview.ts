@@ -1,7 +1,7 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {Autopilot} from '../core/autopilot.js'
 import {BackupRuns} from '../backup/backup.js'
+import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
 import {hasDeclaredStop} from '../monitoring/stops.js'

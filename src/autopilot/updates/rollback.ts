@@ -1,17 +1,17 @@
 import {err, ok, type Result} from 'neverthrow'
-import type {ServiceSettings} from '../core/settings/settings.js'
-import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
-import {Monitor} from '../monitoring/monitor.js'
-import type {Step} from '../core/state/state.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
-import {restoreCommand, UpdateBackups} from './update-backups.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import type {Step} from '../core/state/state.js'
+import {Monitor} from '../monitoring/monitor.js'
+import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
   /**

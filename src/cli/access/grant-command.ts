@@ -1,10 +1,9 @@
 import {Args, Flags} from '@oclif/core'
 import {okAsync, type ResultAsync} from 'neverthrow'
-
 import type {Grant, SubjectType} from '../../domain/access/grant.js'
 import type {Failure} from '../../domain/failure.js'
-import {GuestService} from '../../services/lookup/guests.js'
 import type {GrantChange} from '../../services/access/grants.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'

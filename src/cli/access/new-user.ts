@@ -1,5 +1,4 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Prompt} from '../terminal/prompt.js'

@@ -1,7 +1,7 @@
-import {splitCommand} from '../../domain/text/split-command.js'
 import {parseCommandLine, unknownFlag, type CommandLine} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {splitCommand} from '../../domain/text/split-command.js'
 import {BaseCommand} from '../base-command.js'
 import {withNewGuests} from '../new-guest-settings.js'
 import {granteeOf} from './grantee.js'

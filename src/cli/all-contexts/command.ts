@@ -1,5 +1,4 @@
 import type {Result} from 'neverthrow'
-
 import type {ContextSettings} from '../../config/configuration.js'
 import type {Failure, failure} from '../../domain/failure.js'
 import type {Prose} from '../../domain/text/advice.js'

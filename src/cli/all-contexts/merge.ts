@@ -1,5 +1,4 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import {EXIT_CODES, failureDocument, type Failure} from '../../domain/failure.js'
 import {paintFindings} from '../output/findings.js'
 import type {View} from '../output/format.js'

@@ -1,5 +1,4 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'

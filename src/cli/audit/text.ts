@@ -2,14 +2,14 @@ import {UNKNOWN_CODES} from '../../domain/audit/codes.js'
 import type {AuditReport, GuestAudit} from '../../domain/audit/report.js'
 import type {LastTest} from '../../domain/audit/test-results.js'
 import {defined} from '../../domain/defined.js'
+import {joinProse, mapText} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
+import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import type {Column} from '../output/columns.js'
 import {findingLines, paintFindings} from '../output/findings.js'
 import type {View} from '../output/format.js'
 import {asList, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
-import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
-import {joinProse, mapText} from '../../domain/text/advice.js'
 
 interface GuestRow extends Omit<GuestAudit, 'lastTest' | 'newest'> {
   readonly newest?: WithCreatedAt<GuestAudit['newest']>

@@ -4,13 +4,12 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
-
-import type {Claim, Claims} from '../../domain/restore-test/claim.js'
-import type {Failure} from '../../domain/failure.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {isAlive, processIdentity} from '../../config/process/identity.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {readChecked, writing} from '../../config/state/state-file.js'
+import type {Failure} from '../../domain/failure.js'
+import type {Claim, Claims} from '../../domain/restore-test/claim.js'
 
 const savedClaim = z.object({
   run: z.string().check(z.regex(/^[\w-]+$/)),

@@ -1,4 +1,5 @@
 /** Decides what the report says about each guest. */
+
 import type {AuditCode} from '../../domain/audit/codes.js'
 import type {GuestAudit} from '../../domain/audit/report.js'
 import {nameOf, type GuestRef} from '../../domain/guest.js'

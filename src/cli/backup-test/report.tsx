@@ -5,10 +5,10 @@ import {guestNoun, nameOf} from '../../domain/guest.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import {printable, printableLines} from '../output/text-width.js'
 import {headlineOf, reportRows, TONES, WORST_FIRST, type ReportRow, type RowState} from './report-rows.js'
 import {REPORT_STYLE} from './report-style.js'
-import {formatTimeWithZone} from '../../domain/time/format.js'
 
 /** The states that do not read well after a number. */
 const AFTER_COUNT: Partial<Record<RowState, string>> = {

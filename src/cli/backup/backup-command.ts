@@ -1,14 +1,13 @@
 import {Args} from '@oclif/core'
+import type {Backup} from '../../domain/backup/backup.js'
+import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
+import {type WithCreatedAt} from '../../domain/time/output.js'
+import {BackupInventoryService} from '../../services/backup/find.js'
 import {BaseCommand} from '../base-command.js'
 import {textFlag} from '../flags.js'
-import {asBytes, asTime} from '../output/human.js'
-import {BackupInventoryService} from '../../services/backup/find.js'
-import {type WithCreatedAt} from '../../domain/time/output.js'
-
-import type {Backup} from '../../domain/backup/backup.js'
 import type {Column} from '../output/columns.js'
-import {defined} from '../../domain/defined.js'
+import {asBytes, asTime} from '../output/human.js'
 
 export const backupArg = Args.string({
   description:

@@ -1,7 +1,7 @@
 import {ownerLabel, type Backup} from '../../domain/backup/backup.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {asBytes, asTime} from '../output/human.js'
 import type {Answers, Question} from '../terminal/questions.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 
 const AS_COPY = {value: 'copy', text: 'Restore as a new guest', details: 'the original is not changed'}
 const BRING_BACK = {value: 'return', text: 'Bring back the deleted guest', details: 'with its VMID and its network'}

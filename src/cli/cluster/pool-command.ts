@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {PoolService} from '../../services/cluster/pools.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'

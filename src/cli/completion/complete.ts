@@ -2,9 +2,9 @@
  * Shell completion. It starts without oclif, and reads names from a cache that is renewed in the background, so it only takes as
  * long as starting Node.
  */
+
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {splitLeadingContexts} from '../leading-context.js'
 import {valuesOf, type Answer, type Candidate, type Names} from './values.js'
 

@@ -1,12 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {ok, type Result} from 'neverthrow'
-
-import {fail, type Failure} from '../../domain/failure.js'
-import {shellWord} from '../../domain/text/shell-words.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import type {AppEnvironment} from '../../config/locations.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {COMPLETION_SCRIPTS, SHELLS, type Shell} from './scripts.js'
 
 export interface Installed {

@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type ResultAsync} from 'neverthrow'
-
 import {approvedProject} from '../../config/approved-copy.js'
 import {AUTOPILOT_FILE, digestOf, filesOf, isFile} from '../../config/autopilot-files.js'
 import type {Configuration, ContextSettings, FileSettings} from '../../config/configuration.js'

@@ -1,6 +1,5 @@
-import {shellLine} from '../../domain/text/shell-words.js'
-
 import type {Configuration, ContextSettings, FileSettings, SecretSource} from '../../config/configuration.js'
+import {shellLine} from '../../domain/text/shell-words.js'
 import type {Column} from '../output/columns.js'
 import {asTime} from '../output/human.js'
 

@@ -1,7 +1,6 @@
 import type {ResultAsync} from 'neverthrow'
-
-import type {AppEnvironment} from '../../config/locations.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
+import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
 import {contextRow, currentOf, type ContextRow} from './fields.js'
 

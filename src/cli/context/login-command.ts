@@ -1,9 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {isDeepStrictEqual} from 'node:util'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {errAsync, type ResultAsync} from 'neverthrow'
-
 import type {ContextSettings, TrustSetting} from '../../config/configuration.js'
 import {
   checkWritable,
@@ -17,18 +15,19 @@ import {
 import {deploymentsUsing} from '../../config/deployments.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import {homelab, joinProse, mapText, prose, runOn, type Prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {formatDate} from '../../domain/time/format.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {readProxySettings} from '../../proxmox/settings.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {pinFallback, saveTicket} from '../connect.js'
+import type {FlagValues} from '../list-command.js'
+import {printable} from '../output/text-width.js'
+import {terminalWidth, wrapProse} from '../output/wrap.js'
 import {ConfigurationCommand} from './configuration-command.js'
 import {loginFrom, wasTyped, type LoginFlagValues, type authLoginFlags} from './login-flags.js'
 import {contextNameOf, decideTrust, endpointOf, provisionalContext, type KnownContexts} from './login.js'
 import {ownContextsAt, repeatedContext} from './saved-login.js'
-import {printable} from '../output/text-width.js'
-import {terminalWidth, wrapProse} from '../output/wrap.js'
-import type {FlagValues} from '../list-command.js'
-import {formatDate} from '../../domain/time/format.js'
 
 export interface LoggedIn {
   readonly context: string

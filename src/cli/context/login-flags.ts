@@ -1,18 +1,17 @@
-import {Flags} from '@oclif/core'
 import path from 'node:path'
+import {Flags} from '@oclif/core'
 import {ok, okAsync, type Result, ResultAsync} from 'neverthrow'
-
 import type {SecretSource} from '../../config/configuration.js'
 import type {NewLogin} from '../../config/contexts.js'
 import {firstLine} from '../../config/resolve-secret.js'
-import {splitCommand} from '../../domain/text/split-command.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
-import type {FlagValues} from '../list-command.js'
-import type {Secret} from '../../domain/text/secret.js'
 import {prose, runOn} from '../../domain/text/advice.js'
-import type {Prompt} from '../terminal/prompt.js'
-import type {Runtime} from '../process/runtime.js'
+import type {Secret} from '../../domain/text/secret.js'
+import {splitCommand} from '../../domain/text/split-command.js'
 import {textFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
+import type {Runtime} from '../process/runtime.js'
+import type {Prompt} from '../terminal/prompt.js'
 
 /** The login and the source of its secret; no flag takes the secret itself. */
 export const loginFlags = {

@@ -1,14 +1,13 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {ContextSettings, Login, TrustSetting} from '../../config/configuration.js'
 import type {NewLogin} from '../../config/contexts.js'
-import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
+import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
+import {formatTime} from '../../domain/time/format.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {ProxySettings} from '../../proxmox/settings.js'
 import type {Prompt} from '../terminal/prompt.js'
-import {formatTime} from '../../domain/time/format.js'
 
 export interface KnownContexts {
   /** The user's contexts at this address. */

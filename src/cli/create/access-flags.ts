@@ -2,11 +2,11 @@ import {Flags, type Interfaces} from '@oclif/core'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
+import {textsFlag} from '../flags.js'
 import {readStdin} from '../process/read-file.js'
-import type {Prompt} from '../terminal/prompt.js'
 import type {Runtime} from '../process/runtime.js'
 import {readSshKeys} from '../process/ssh-keys.js'
-import {textsFlag} from '../flags.js'
+import type {Prompt} from '../terminal/prompt.js'
 import {list} from './options.js'
 
 /** Flags for SSH keys and the password of a user in a guest. */

@@ -5,13 +5,13 @@ import type {Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
 import {planClone, type ClonedGuest, type ClonePreview} from '../../services/create/clone.js'
 import {ExistingGuests, type ExistingGuest} from '../../services/create/existing.js'
+import {TakenCheck} from '../../services/create/taken.js'
 import type {ApplyOptions} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange, applyOptions} from '../change.js'
 import {countFlag, dryRunFlag, ifNotExistsFlag, nativeFlag, waitFlags, warningsFlag, textFlag} from '../flags.js'
 import {overcommitFlag, memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
 import {createdText, existingPreviewText} from './created-text.js'
-import {TakenCheck} from '../../services/create/taken.js'
 
 /** Base of commands that clone a guest or template. */
 export abstract class GuestCloneCommand extends BaseCommand {

@@ -1,7 +1,7 @@
 import type {ResultAsync} from 'neverthrow'
-import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {accessFlags, readAccess, type AccessFlags, type AccessInput} from './access-flags.js'
 import {toFlags, inGroup, list, text, typedOptions, yesNo, type toFileFields} from './options.js'

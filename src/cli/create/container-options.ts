@@ -3,11 +3,11 @@ import * as z from 'zod/mini'
 import {timeZoneValue} from '../../domain/create/container-setup.js'
 import {wholeMib} from '../../domain/create/memory.js'
 import {memoryFlag, textFlag, textsFlag} from '../flags.js'
+import {variableFlags} from '../guest-config/variable-flags.js'
 import {accessFlags, keyOption} from './access-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
 import {asIs, count, disk, toFileFields, toFlags, inGroup, list, memory, only, option, text, yesNo} from './options.js'
-import {variableFlags} from '../guest-config/variable-flags.js'
 
 export const containerOptions = {
   ...guestOptions,

@@ -1,8 +1,8 @@
 import {guestLabel} from '../../domain/guest.js'
+import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestSource} from '../../services/create/kind.js'
 import type {PlacementReport} from '../../services/create/placement.js'
 import type {CreatedGuest} from '../../services/create/report.js'
-import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {metConditions} from '../guest/wait-for-flag.js'
 

@@ -1,11 +1,10 @@
 import {Flags} from '@oclif/core'
 import {ok, Result} from 'neverthrow'
-import {countFlag, diskSizeFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
-import {specField} from './description-file.js'
-
 import type {ZodMiniType} from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
+import {countFlag, diskSizeFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
+import {specField} from './description-file.js'
 
 /** Further details of an option, if they differ from the defaults. */
 interface Details {

@@ -6,14 +6,13 @@ import type {GuestType} from '../../domain/guest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {CONTAINERS} from '../../services/create/container.js'
 import {planGuests} from '../../services/create/create.js'
-import {VMS} from '../../services/create/vm.js'
-import {readContainerCreate} from './container.js'
-import {readVmCreate} from './vm.js'
-
 import type {GuestKind} from '../../services/create/kind.js'
 import type {GuestPreview} from '../../services/create/report.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
+import {VMS} from '../../services/create/vm.js'
+import {readContainerCreate} from './container.js'
 import type {GuestCreateInput, GuestBatches} from './read.js'
+import {readVmCreate} from './vm.js'
 
 interface SpecPlanRequest {
   readonly file: string

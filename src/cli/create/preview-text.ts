@@ -1,4 +1,5 @@
 import {loginDefaults} from '../../domain/create/access-defaults.js'
+import {variablesToSet} from '../../domain/create/variables.js'
 import {defined} from '../../domain/defined.js'
 import {bootDisk, diskOrder, readDisk} from '../../domain/device/disks.js'
 import {netOptions, readNic} from '../../domain/device/nics.js'
@@ -16,7 +17,6 @@ import {diskText, nicText} from '../output/devices.js'
 import {asBytes} from '../output/human.js'
 import {layOutPreview, type PreviewField} from '../output/preview.js'
 import {sourceText, storageChoiceLines} from './created-text.js'
-import {variablesToSet} from '../../domain/create/variables.js'
 
 type Config = Readonly<Record<string, unknown>>
 

@@ -1,23 +1,21 @@
 import {isIPv4} from 'node:net'
-
-import {nodeObstacle} from '../../domain/node/node.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {isDriverDisc, DEFAULT_OS} from '../../domain/create/vm-hardware.js'
 import {WINDOWS_RELEASES} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
 import {guestNoun, topicOf} from '../../domain/guest.js'
-import {checkVmid} from '../../domain/guest/vmid.js'
 import {checkGuestName} from '../../domain/guest/name.js'
+import {checkVmid} from '../../domain/guest/vmid.js'
+import {nodeObstacle} from '../../domain/node/node.js'
 import {holdsDisksOf, type NodeStorage} from '../../domain/storage/storage.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {formatSize, parseSize, type SizeUnit} from '../../domain/text/size.js'
 import {asPercent} from '../output/human.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Answers, Choice, Question} from '../terminal/questions.js'
 import {hardwareQuestions} from './hardware-questions.js'
 import type {WizardContext} from './wizard-context.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 
 /** The default of typed answers. Like `DEFAULT_CHOICE`, it adds no flag. */
 const DEFAULT = 'default'

@@ -8,9 +8,9 @@ import type {UserData} from '../../domain/guest-config/user-data.js'
 import type {Guest} from '../../domain/guest.js'
 import type {SetupScript} from '../../services/create/setup-script.js'
 import type {BaseCommand} from '../base-command.js'
+import {NodeRoutes} from '../node/node-routes.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {runInContainer} from '../shell/container-shell.js'
-import {NodeRoutes} from '../node/node-routes.js'
 import {Ssh} from '../shell/ssh.js'
 
 /** Connects the script of a new container to the route of `lxc exec`. SSH never prompts. */

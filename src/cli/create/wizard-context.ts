@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
-
 import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'

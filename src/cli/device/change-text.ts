@@ -1,8 +1,8 @@
 import {hasStalePendingSize, type DiskLine} from '../../domain/device/disks.js'
 import type {NicLine} from '../../domain/device/nics.js'
 import {topicOf, guestLabel} from '../../domain/guest.js'
-import {formatSize} from '../../domain/text/size.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {formatSize} from '../../domain/text/size.js'
 import type {DeviceAction, DeviceChange, DeviceFacts, DevicePreview} from '../../services/device/change.js'
 
 const PAST: Readonly<Record<DeviceAction, (key: string, guest: string) => string>> = {

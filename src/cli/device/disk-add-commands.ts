@@ -1,12 +1,12 @@
 import {Args, Flags} from '@oclif/core'
 import {defined} from '../../domain/defined.js'
 import type {RequestedDisk} from '../../domain/device/requested-disk.js'
-import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {overcommitFlag} from '../placement-flags.js'
-import type {FlagValues} from '../list-command.js'
+import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 
 export const vmPlaceFlags = {
   ...deviceFlags,

@@ -1,10 +1,9 @@
-import {overcommitFlag, overcommitWarningFlag} from '../placement-flags.js'
 import {Args, Flags} from '@oclif/core'
-import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
 import {defined} from '../../domain/defined.js'
 import {DiskService} from '../../services/device/disks.js'
-
 import type {FlagValues} from '../list-command.js'
+import {overcommitFlag, overcommitWarningFlag} from '../placement-flags.js'
+import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
 
 export const moveFlags = {
   ...deviceFlags,

@@ -1,11 +1,11 @@
 import type {GuestDisk} from '../../domain/device/disks.js'
 import {guestNoun} from '../../domain/guest.js'
-import {guestArg} from './change-command.js'
+import {DiskService} from '../../services/device/disks.js'
 import {ListCommand} from '../list-command.js'
 import type {Column} from '../output/columns.js'
-import {optionsText} from './change-text.js'
 import {asBytes} from '../output/human.js'
-import {DiskService} from '../../services/device/disks.js'
+import {guestArg} from './change-command.js'
+import {optionsText} from './change-text.js'
 
 const columns: readonly Column<GuestDisk>[] = [
   {key: 'key'},

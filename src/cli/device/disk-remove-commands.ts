@@ -1,10 +1,10 @@
 import {Args} from '@oclif/core'
 import {guestLabel} from '../../domain/guest.js'
 import type {DevicePreview} from '../../services/device/change.js'
-import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
-import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
-import {diskText} from './change-text.js'
 import {DiskReleaseService} from '../../services/device/remove-disk.js'
+import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
+import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
+import {diskText} from './change-text.js'
 
 interface DiskArgs {
   readonly name: string

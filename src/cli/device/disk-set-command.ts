@@ -1,9 +1,9 @@
 import {Flags} from '@oclif/core'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
-import type {FlagValues} from '../list-command.js'
 
 const onOffFlag = (description: string) => Flags.boolean({allowNo: true, description})
 

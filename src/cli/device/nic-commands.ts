@@ -1,16 +1,15 @@
-import {dictionary} from '../../domain/dictionary.js'
-import {asYes} from '../output/human.js'
 import {Args, Flags} from '@oclif/core'
 import {NIC_MODELS} from '../../domain/device/net-spec.js'
+import type {GuestNic} from '../../domain/device/nics.js'
+import {dictionary} from '../../domain/dictionary.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
+import {NicService, type NicChanges} from '../../services/device/nics.js'
+import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
 import {GuestRowsCommand} from '../guest/rows-command.js'
 import type {FlagValues} from '../list-command.js'
-import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
-import {NicService, type NicChanges} from '../../services/device/nics.js'
-
-import type {GuestNic} from '../../domain/device/nics.js'
 import type {Column} from '../output/columns.js'
-import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
+import {asYes} from '../output/human.js'
+import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 
 const nicArg = Args.string({
   description: 'Network interface name in the guest configuration, e.g. net0.',

@@ -1,7 +1,7 @@
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {SEVERITIES} from '../../domain/finding.js'
-import {counted, oneLine, shortList} from '../../domain/text/lines.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {counted, oneLine, shortList} from '../../domain/text/lines.js'
 import {findingLines} from '../output/findings.js'
 import {singleLine} from '../output/wrap.js'
 

@@ -1,7 +1,5 @@
 import {Args, Flags, type Command, type Interfaces} from '@oclif/core'
-
 import {ResultAsync} from 'neverthrow'
-
 import {
   flagOf,
   parametersOf,
@@ -12,19 +10,19 @@ import {
   type Place,
 } from '../../domain/entry/kind.js'
 import {itemKey} from '../../domain/resource/firewall/items.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
+import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
-import type {Plan} from '../../services/operation/plan.js'
 import {ifExistsFlag, keepExistingFlag, confirmFlags, dryRunFlag} from '../flags.js'
-import {fieldFlags, ownerFlags} from './flags.js'
 import {ListCommand} from '../list-command.js'
-import {asTime} from '../output/human.js'
 import {columnHeader, type Column} from '../output/columns.js'
+import {asTime} from '../output/human.js'
 import {secretFrom} from '../terminal/secret.js'
+import {fieldFlags, ownerFlags} from './flags.js'
 import {LOCKOUT_WARNING, UndoableCommand} from './undoable-command.js'
 
 /** The commands of a kind of entry: each file below `commands/` names the kind and the verb. */

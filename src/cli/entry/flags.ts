@@ -1,8 +1,7 @@
 import {Flags, type Interfaces} from '@oclif/core'
 import {ok} from 'neverthrow'
-
-import {fail} from '../../domain/failure.js'
 import {flagOf, type EntryField, type EntryKind} from '../../domain/entry/kind.js'
+import {fail} from '../../domain/failure.js'
 import {countFlag, parsedBy, textFlag, textsFlag} from '../flags.js'
 import {openChoiceFlag} from '../open-choices.js'
 

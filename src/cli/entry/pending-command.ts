@@ -1,7 +1,7 @@
 import type {Pending} from '../../domain/entry/kind.js'
-import type {Plan} from '../../services/operation/plan.js'
 import {PendingService, type PendingPreview, type PendingResult} from '../../services/entry/pending.js'
 import {PlaceService} from '../../services/entry/place.js'
+import type {Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
 import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../flags.js'

@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-
 import {stateFolder} from '../../config/locations.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'

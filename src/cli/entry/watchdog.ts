@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {createInterface} from 'node:readline'
 import type {Readable, Writable} from 'node:stream'
-
 import type {Failure} from '../../domain/failure.js'
 import {oneLine} from '../../domain/text/lines.js'
 import {resumeSession, type Connection} from '../../proxmox/connection.js'

@@ -1,5 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {COMPRESSIONS, nameInUrl} from '../../domain/file/download-url.js'
+import type {FileContent} from '../../domain/file/file.js'
 import {formatSize} from '../../domain/text/size.js'
 import {FileDownloadService, type DownloadPreview} from '../../services/file/download.js'
 import {BaseCommand} from '../base-command.js'
@@ -9,7 +10,6 @@ import type {FlagValues} from '../list-command.js'
 import {offerContent} from '../storage/offer-content.js'
 import {checksumFlags, checksumFrom, destinationFlags} from './flags.js'
 import {chosenStorageText, transferredText} from './table.js'
-import type {FileContent} from '../../domain/file/file.js'
 
 export const downloadFlags = {
   ...destinationFlags,

@@ -1,14 +1,14 @@
-import {Flags} from '@oclif/core'
 import path from 'node:path'
+import {Flags} from '@oclif/core'
 import {okAsync, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
+import type {Failure} from '../../domain/failure.js'
 import {checksumIn} from '../../domain/file/checksum-file.js'
 import {parseChecksum, type Checksum} from '../../domain/file/image.js'
-import type {Failure} from '../../domain/failure.js'
 import {parsedBy, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import type {Runtime} from '../process/runtime.js'
 import {readTextFile} from '../process/read-file.js'
-import {compact} from '../../domain/compact.js'
+import type {Runtime} from '../process/runtime.js'
 
 /** Flags that say where a new file goes. */
 export const destinationFlags = {

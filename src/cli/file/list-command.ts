@@ -2,12 +2,12 @@ import {ok} from 'neverthrow'
 import {listingWarning} from '../../domain/cluster/stalled.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {FILE_KINDS, type FileContent, type VolumeFile} from '../../domain/file/file.js'
-import type {placeFlags} from './flags.js'
-import {ListCommand, type FlagValues} from '../list-command.js'
-import {textFlag} from '../flags.js'
-import {leftOut} from '../storage/table.js'
-import {fileColumns} from './table.js'
 import {VolumeFileService} from '../../services/file/files.js'
+import {textFlag} from '../flags.js'
+import {ListCommand, type FlagValues} from '../list-command.js'
+import {leftOut} from '../storage/table.js'
+import type {placeFlags} from './flags.js'
+import {fileColumns} from './table.js'
 
 /** Lists the files of one kind on the storages of the cluster. */
 export abstract class FileListCommand extends ListCommand<VolumeFile, FlagValues<typeof placeFlags>> {

@@ -1,11 +1,11 @@
 import {Args} from '@oclif/core'
+import type {FileContent} from '../../domain/file/file.js'
 import {guestLabel} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {VolumeFileService, type ShownFile} from '../../services/file/files.js'
 import {BaseCommand} from '../base-command.js'
-import {placeFlags} from './flags.js'
 import {asTime} from '../output/human.js'
-import type {FileContent} from '../../domain/file/file.js'
+import {placeFlags} from './flags.js'
 
 export const fileArg = Args.string({description: 'File name or volume ID.', required: true})
 

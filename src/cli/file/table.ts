@@ -1,8 +1,8 @@
-import {formatSize} from '../../domain/text/size.js'
 import {fileLabel, type VolumeFile} from '../../domain/file/file.js'
+import {formatSize} from '../../domain/text/size.js'
 import type {TransferredFile} from '../../services/file/arrival.js'
-import {asList, asBytes, asTime} from '../output/human.js'
 import type {Column} from '../output/columns.js'
+import {asList, asBytes, asTime} from '../output/human.js'
 
 export const fileColumns: readonly Column<VolumeFile>[] = [
   {key: 'name', whole: true},

@@ -1,7 +1,6 @@
 import {differenceLines} from '../../domain/guest-config/config.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
-
 import type {ConfigPreview, ConfigChange} from '../../services/guest-config/config.js'
 
 /** Describes the planned changes to a configuration. */

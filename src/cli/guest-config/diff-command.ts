@@ -1,10 +1,10 @@
 import {Args, Flags} from '@oclif/core'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {guestLabel, type Guest} from '../../domain/guest.js'
 import {comparable, configDifferences, differenceLines, type ConfigValues} from '../../domain/guest-config/config.js'
+import {guestLabel, type Guest} from '../../domain/guest.js'
 import {ConfigService, type ConfigReading} from '../../services/guest-config/config.js'
-import {BaseCommand} from '../base-command.js'
 import {GuestService} from '../../services/lookup/guests.js'
+import {BaseCommand} from '../base-command.js'
 
 interface Side {
   readonly vmid: number

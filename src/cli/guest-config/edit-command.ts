@@ -1,13 +1,13 @@
 import {Args} from '@oclif/core'
-import {formatConfigText, isEditable, parseConfigText} from '../../domain/guest-config/text.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {guestOnNode, guestLabel} from '../../domain/guest.js'
 import {
   configDifferences,
   differenceLines,
   readConfigValue,
   type ConfigValues,
 } from '../../domain/guest-config/config.js'
+import {formatConfigText, isEditable, parseConfigText} from '../../domain/guest-config/text.js'
+import {guestOnNode, guestLabel} from '../../domain/guest.js'
 import {sentences} from '../../domain/text/advice.js'
 import {
   ConfigService,
@@ -16,11 +16,11 @@ import {
   type ConfigReading,
   type ConfigRequest,
 } from '../../services/guest-config/config.js'
-import {BaseCommand} from '../base-command.js'
-import {editText, type EditedText} from '../process/editor.js'
-import {confirmFlags, duplicateFlag, waitFlags, replaceFlag} from '../flags.js'
-import {changedSentence} from './change-text.js'
 import {GuestService} from '../../services/lookup/guests.js'
+import {BaseCommand} from '../base-command.js'
+import {confirmFlags, duplicateFlag, waitFlags, replaceFlag} from '../flags.js'
+import {editText, type EditedText} from '../process/editor.js'
+import {changedSentence} from './change-text.js'
 
 /** Opens a configuration in an editor, and sends the changes. */
 export abstract class GuestConfigEditCommand extends BaseCommand<ConfigChange> {

@@ -1,4 +1,6 @@
 import {Args, Flags} from '@oclif/core'
+import {compact} from '../../domain/compact.js'
+import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {
@@ -12,13 +14,11 @@ import {BaseCommand} from '../base-command.js'
 import {confirm} from '../change.js'
 import {duplicateFlag, textsFlag, replaceFlag} from '../flags.js'
 import {changeGuests, guestActionFlags, isSelection, selectGuests} from '../guest/action-command.js'
+import type {FlagValues} from '../list-command.js'
+import {nodeShellOf} from '../node/node-shell.js'
 import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
-import {nodeShellOf} from '../node/node-shell.js'
-import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
-import type {FlagValues} from '../list-command.js'
 import {withVariables, type VariableFlags} from './variable-flags.js'
-import {compact} from '../../domain/compact.js'
 
 export type ConfigSetFlags = FlagValues<typeof GuestConfigSetCommand.flags>
 

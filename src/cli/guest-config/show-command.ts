@@ -1,12 +1,12 @@
-import {defined} from '../../domain/defined.js'
 import {Args, Flags} from '@oclif/core'
-import {guestOnNode, guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {defined} from '../../domain/defined.js'
 import type {ConfigValue, ConfigValues} from '../../domain/guest-config/config.js'
+import {guestOnNode, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {ConfigService, type PendingValue} from '../../services/guest-config/config.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
 import {listFlags, textFlag} from '../flags.js'
 import type {Column} from '../output/columns.js'
-import {GuestService} from '../../services/lookup/guests.js'
 
 interface Shown extends GuestOnNode {
   readonly snapshot?: string

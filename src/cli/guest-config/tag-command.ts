@@ -5,13 +5,12 @@ import {checkSingleSelection} from '../../domain/guest/choose.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {ConfigChange, ConfigPreview} from '../../services/guest-config/config.js'
 import {tagUses, TagService, type TagUse} from '../../services/guest-config/tags.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
 import {listFlags, selectorFlag} from '../flags.js'
 import {GuestActionCommand, guestActionFlags, isSelection, type GuestActionFlags} from '../guest/action-command.js'
-import {changedSentence, plannedSentence} from './change-text.js'
-
-import {GuestService} from '../../services/lookup/guests.js'
 import type {FlagValues} from '../list-command.js'
+import {changedSentence, plannedSentence} from './change-text.js'
 
 const VERBS = {
   add: {verb: 'tag', past: 'tagged'},

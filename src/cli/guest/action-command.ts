@@ -1,7 +1,11 @@
 import {Args} from '@oclif/core'
 import type {Result} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, guestOnNode, nameOf, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {homelab, type Prose} from '../../domain/text/advice.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
+import type {Plan} from '../../services/operation/plan.js'
+import type {Typed} from '../ask-missing.js'
 import {BaseCommand} from '../base-command.js'
 import {
   runChanges,
@@ -14,15 +18,10 @@ import {
   type Stage,
 } from '../change.js'
 import {confirmFlags, dryRunFlag, parallelFlags, selectorFlags, waitFlags, warningsFlag} from '../flags.js'
+import type {GlobalFlags} from '../global-flags.js'
 import type {FlagValues} from '../list-command.js'
 import type {Results} from '../output/results.js'
-
-import type {Failure} from '../../domain/failure.js'
-import {homelab, type Prose} from '../../domain/text/advice.js'
-import type {Typed} from '../ask-missing.js'
 import type {Question} from '../terminal/questions.js'
-import type {Plan} from '../../services/operation/plan.js'
-import type {GlobalFlags} from '../global-flags.js'
 
 export const guestActionFlags = {
   ...selectorFlags,

@@ -2,8 +2,10 @@ import {Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
+import type {AddressFilter} from '../../domain/guest/address.js'
 import {parseCidr, type Cidr} from '../../domain/text/ip-address.js'
 import {shortList} from '../../domain/text/lines.js'
+import type {Pve} from '../../repositories/pve.js'
 import {
   addressesOfMany,
   AddressService,
@@ -12,9 +14,6 @@ import {
 } from '../../services/guest/addresses.js'
 import {parsedBy} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import type {Pve} from '../../repositories/pve.js'
-
-import type {AddressFilter} from '../../domain/guest/address.js'
 
 /** Maximum number of guests to name in the note about unknown addresses. */
 const NAMED = 3

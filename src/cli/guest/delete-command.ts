@@ -1,12 +1,12 @@
 import {Flags} from '@oclif/core'
-
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {formatSize} from '../../domain/text/size.js'
 import {joinProse, type Prose} from '../../domain/text/advice.js'
+import {formatSize} from '../../domain/text/size.js'
 import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {
   confirmByName,
   isSelection,
@@ -15,7 +15,6 @@ import {
   guestActionFlags,
   type GuestPlan,
 } from './action-command.js'
-import type {FlagValues} from '../list-command.js'
 
 const deleteFlags = {
   ...guestActionFlags,

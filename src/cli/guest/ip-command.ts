@@ -4,11 +4,11 @@ import type {Failure} from '../../domain/failure.js'
 import {guestRef, type Guest} from '../../domain/guest.js'
 import type {GuestAddress} from '../../domain/guest/address.js'
 import type {IpFamily} from '../../domain/text/ip-address.js'
-import {addressFilterFlags, requestFrom} from './addresses.js'
-import {GuestRowsCommand} from './rows-command.js'
+import {AddressService, type AddressRequest} from '../../services/guest/addresses.js'
 import {selectorFlags} from '../flags.js'
 import type {Column} from '../output/columns.js'
-import {AddressService, type AddressRequest} from '../../services/guest/addresses.js'
+import {addressFilterFlags, requestFrom} from './addresses.js'
+import {GuestRowsCommand} from './rows-command.js'
 
 /** Prints the IP address of a guest, for use with ssh or curl in scripts, or a table for several guests. */
 export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress> {

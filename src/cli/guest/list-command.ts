@@ -1,13 +1,12 @@
 import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
+import type {GuestWithAddresses} from '../../services/guest/addresses.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import type {CommonFlags} from '../command-parser.js'
 import {allContextsFlag, ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
+import type {Column} from '../output/columns.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
 import {memoryColumns} from '../output/memory-columns.js'
-import {GuestService} from '../../services/lookup/guests.js'
-
-import type {GuestWithAddresses} from '../../services/guest/addresses.js'
-import type {Column} from '../output/columns.js'
 
 const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag, ...allContextsFlag}
 

@@ -1,6 +1,5 @@
 import {Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {MoveRequest} from '../../domain/migration/preconditions.js'
@@ -9,6 +8,7 @@ import {MigrateService, type MovedGuest, type MovePreview} from '../../services/
 import {PlacementService, type AlternativeNode} from '../../services/placement/explain.js'
 import {countFlag, durationFlag, nativeFlag, bandwidthFlag, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {overcommitFlag, memoryCeilingFlag, policyOf} from '../placement-flags.js'
 import {
   GuestActionCommand,
   type AskWhen,
@@ -17,7 +17,6 @@ import {
   type GuestActionFlags,
   type ReadWords,
 } from './action-command.js'
-import {overcommitFlag, memoryCeilingFlag, policyOf} from '../placement-flags.js'
 
 const MANNER_TEXT = {online: 'without downtime', restart: 'with a restart', offline: 'stopped'}
 

@@ -8,6 +8,7 @@ import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
 import {guestChange} from '../../services/lookup/guests.js'
 import type {Stage} from '../change.js'
 import {durationFlag, nativeFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {DEFAULT_TIMEOUT_MS} from '../terminal/wait-options.js'
 import {
   GuestActionCommand,
@@ -18,7 +19,6 @@ import {
   verbInProse,
 } from './action-command.js'
 import {metConditions, waitForFlag} from './wait-for-flag.js'
-import type {FlagValues} from '../list-command.js'
 
 export const restartFlags = {...guestActionFlags, ...nativeFlag}
 

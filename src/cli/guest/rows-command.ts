@@ -1,6 +1,5 @@
 import {Args} from '@oclif/core'
 import type {Result} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import {guestNoun, nameOf, type Guest} from '../../domain/guest.js'
 import {GuestService} from '../../services/lookup/guests.js'

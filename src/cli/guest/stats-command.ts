@@ -1,13 +1,12 @@
 import {Args} from '@oclif/core'
-
 import {guestLabel, guestNoun, nameOf, type Guest} from '../../domain/guest.js'
 import {StatsService, type GuestStats} from '../../services/guest/stats.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {selectorFlags} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {asUptime} from '../output/human.js'
 import {StatsCommand, statsFlags, type StatsSource} from '../stats-command.js'
 import {guestFigures, statsColumns} from './stats-table.js'
-import type {FlagValues} from '../list-command.js'
 
 /** Shows the current and recent resource usage of guests. */
 export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> {

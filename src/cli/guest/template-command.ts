@@ -1,6 +1,7 @@
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
+import {TemplateService, type TemplatePreview} from '../../services/template/convert.js'
 import {nativeFlag} from '../flags.js'
 import {
   GuestActionCommand,
@@ -9,7 +10,6 @@ import {
   type GuestActionFlags,
   type GuestPlan,
 } from './action-command.js'
-import {TemplateService, type TemplatePreview} from '../../services/template/convert.js'
 
 /** Converts guests to templates. Always asks for confirmation, because this cannot be undone. */
 export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActionFlags, GuestChange, TemplatePreview> {

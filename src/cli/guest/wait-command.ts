@@ -1,15 +1,14 @@
 import {Args, Flags} from '@oclif/core'
-
 import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {joinProse} from '../../domain/text/advice.js'
-import {fanOut} from '../../services/operation/fan-out.js'
 import {WaitService, type WaitReport, type WaitRequest} from '../../services/guest/wait.js'
-import {addressFilterFlags, requestFrom} from './addresses.js'
+import {GuestService} from '../../services/lookup/guests.js'
+import {fanOut} from '../../services/operation/fan-out.js'
 import {BaseCommand} from '../base-command.js'
 import {durationFlag, selectorFlags, waitFlags} from '../flags.js'
 import {failedText, showResults} from '../output/results.js'
+import {addressFilterFlags, requestFrom} from './addresses.js'
 import {conditionFlag, metConditions} from './wait-for-flag.js'
-import {GuestService} from '../../services/lookup/guests.js'
 
 const DEFAULT_TIMEOUT_MS = 5 * 60 * 1000
 

@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {parseWaitCondition, WAIT_CONDITIONS, type WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {ConditionReport} from '../../services/guest/wait.js'
 import {parsedBy} from '../flags.js'

@@ -1,11 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import * as z from 'zod/mini'
-
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
-import type {HistoryRecord} from '../../domain/history/record.js'
 import {compact} from '../../domain/compact.js'
+import type {HistoryRecord} from '../../domain/history/record.js'
 
 const MAX_RECORDS = 1000
 

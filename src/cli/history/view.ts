@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {changedKeys, type HistoryRecord, type RecordedChange} from '../../domain/history/record.js'

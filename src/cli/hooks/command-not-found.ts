@@ -1,8 +1,7 @@
 import {Errors, type Command, type Hook} from '@oclif/core'
-
 import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
-import {closest} from '../../domain/text/suggest.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {closest} from '../../domain/text/suggest.js'
 import {splitLeadingContexts, typedContext} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
 import {Hints} from '../output/hints.js'

@@ -1,6 +1,6 @@
 import {guestLabel} from '../../domain/guest.js'
-import {formatSize} from '../../domain/text/size.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {formatSize} from '../../domain/text/size.js'
 import type {ImportedVm, ImportPreview} from '../../services/import/import.js'
 import type {TransferPreview} from '../../services/import/transfer.js'
 import {placementLines} from '../create/created-text.js'

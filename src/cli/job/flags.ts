@@ -1,7 +1,8 @@
 import {Flags} from '@oclif/core'
 import {ok, Result} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
 import {notesTemplate} from '../../domain/backup/backup.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {
   BACKUP_MODES,
   MAIL_NOTIFICATION_MODES,
@@ -9,11 +10,10 @@ import {
   UNSETTABLE,
   type Unsettable,
 } from '../../domain/job/job.js'
-import type {Failure} from '../../domain/failure.js'
 import type {JobRequest} from '../../services/job/request.js'
 import {choicesFlag, bandwidthFlag, textFlag} from '../flags.js'
-import {keepFlags, retentionOf} from '../storage/keep-flags.js'
 import type {FlagValues} from '../list-command.js'
+import {keepFlags, retentionOf} from '../storage/keep-flags.js'
 
 /** A flag for a comma-separated list of guests, e.g. `web,db`. */
 const nameList = Flags.custom<string[]>({

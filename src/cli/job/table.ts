@@ -1,11 +1,11 @@
 import {formatRetention, type Retention} from '../../domain/backup/retention.js'
 import {defined} from '../../domain/defined.js'
+import {homelab} from '../../domain/text/advice.js'
+import {localZoneLabel} from '../../domain/time/format.js'
 import type {ChangedJob, JobGuest, JobPlan, JobPreview, JobView} from '../../services/job/jobs.js'
 import type {ChangeText} from '../change.js'
 import type {Column} from '../output/columns.js'
 import {asRelativeTime, asTime} from '../output/human.js'
-import {homelab} from '../../domain/text/advice.js'
-import {localZoneLabel} from '../../domain/time/format.js'
 
 /** The API keys that select the guests of a job. */
 const SELECTION_KEYS: ReadonlySet<string> = new Set(['all', 'exclude', 'node', 'pool', 'vmid'])

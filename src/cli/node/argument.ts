@@ -1,6 +1,5 @@
 import {Args} from '@oclif/core'
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import type {Pve} from '../../repositories/pve.js'

@@ -1,10 +1,10 @@
-import type {ClusterHealth} from '../../services/cluster/health.js'
 import type {QuorumDevice} from '../../domain/cluster/votes.js'
+import type {ClusterHealth} from '../../services/cluster/health.js'
 import type {ClusterOverview, NodeOverview} from '../../services/cluster/status.js'
 import type {Column} from '../output/columns.js'
+import type {View} from '../output/format.js'
 import {asPercent, asUptime} from '../output/human.js'
 import {memoryColumns} from '../output/memory-columns.js'
-import type {View} from '../output/format.js'
 
 const columns: readonly Column<NodeOverview>[] = [
   {key: 'node', whole: true},

@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
 import * as files from '../../config/state/drain-journals.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {SavedDrainPlan} from '../../domain/migration/drain.js'

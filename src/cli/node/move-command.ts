@@ -1,13 +1,13 @@
-import {formatSize} from '../../domain/text/size.js'
+import {journalsOf} from '../../config/state/drain-journals.js'
 import {guestLabel, type GuestRef} from '../../domain/guest.js'
 import type {PlannedMove} from '../../domain/migration/plan.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {DrainSettings} from '../../services/migration/drain.js'
 import {BaseCommand} from '../base-command.js'
 import {countFlag, alwaysWaitFlags} from '../flags.js'
 import {memoryCeilingFlag, policyOf, type PlacementFlags} from '../placement-flags.js'
-import type {DrainSettings} from '../../services/migration/drain.js'
-import {journalsOf} from '../../config/state/drain-journals.js'
-import {NodeRoutes} from './node-routes.js'
 import {Ssh} from '../shell/ssh.js'
+import {NodeRoutes} from './node-routes.js'
 import {runAsRoot} from './root-shell.js'
 
 export const nodeMoveFlags = {

@@ -2,9 +2,9 @@ import type {SshOptions, SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Pve} from '../../repositories/pve.js'
 import {shellOver, type NodePipe, type NodeShell} from '../../services/node/node-shell.js'
 import type {BeforeWrite} from '../../services/operation/before-write.js'
+import type {BaseCommand} from '../base-command.js'
 import type {Runtime} from '../process/runtime.js'
 import {Ssh} from '../shell/ssh.js'
-import type {BaseCommand} from '../base-command.js'
 import {NodeRoutes, pipeTo} from './node-routes.js'
 
 /** Runs commands as root on the nodes. It never asks for a password, because a change needs several connections. */

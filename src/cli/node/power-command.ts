@@ -1,12 +1,11 @@
 import {Flags} from '@oclif/core'
-
+import {journalsOf} from '../../config/state/drain-journals.js'
 import {NodePowerService, type NodePowerChange, type NodePowerVerb} from '../../services/node/power.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
-import {nodeArgument, nodeOf, type NodeArgument} from './argument.js'
-import {journalsOf} from '../../config/state/drain-journals.js'
 import type {FlagValues} from '../list-command.js'
+import {nodeArgument, nodeOf, type NodeArgument} from './argument.js'
 
 export const nodeOffFlags = {
   ...waitFlags,

@@ -1,9 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {closest} from '../../domain/text/suggest.js'
-import type {Prose} from '../../domain/text/advice.js'
 
 /** One column of a list, named after the JSON field it shows. */
 export interface Column<Row> {

@@ -1,5 +1,5 @@
-import {fieldAt, type Column} from './columns.js'
 import {Advice} from '../../domain/text/advice.js'
+import {fieldAt, type Column} from './columns.js'
 
 /** Rows as RFC 4180 CSV: raw values, CRLF line ends, quotes where needed. A missing value is an empty field, a list is joined by `;`. */
 export function renderCsv<Row>(

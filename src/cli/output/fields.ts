@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {closest} from '../../domain/text/suggest.js'
 import {listResultFields, type CommandWithFields} from '../result-fields.js'

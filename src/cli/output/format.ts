@@ -1,5 +1,5 @@
-import type {Column} from './columns.js'
 import type {Prose} from '../../domain/text/advice.js'
+import type {Column} from './columns.js'
 
 export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml', 'csv', 'name'] as const
 /** `-o wide` is a table with `--wide`. */

@@ -1,5 +1,5 @@
-import {formatDuration} from '../../domain/time/duration.js'
 import {formatSize} from '../../domain/text/size.js'
+import {formatDuration} from '../../domain/time/duration.js'
 import {formatTime} from '../../domain/time/format.js'
 
 /** Formats for cells: how tables show the raw values of the JSON. */

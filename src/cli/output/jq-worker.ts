@@ -1,7 +1,7 @@
 /** Runs jq in a thread, because there is no other way to stop a program that does not end. */
+
 import {parentPort, workerData} from 'node:worker_threads'
 import {trimmedLines} from '../../domain/text/lines.js'
-
 import type {JqAnswer, JqTask} from './jq.js'
 
 const {input, isCompact, program} = workerData as JqTask

@@ -1,7 +1,6 @@
 import {existsSync} from 'node:fs'
 import {Worker} from 'node:worker_threads'
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 
 export interface JqTask {

@@ -1,17 +1,16 @@
 import {err, ok, type Result} from 'neverthrow'
-import {fieldAt, selectColumns, sortRows, terminalColumns, type Column} from './columns.js'
-import {renderCsv} from './csv.js'
-import {hiddenColumnsLine, renderFields, renderTable} from './table.js'
-import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
-import {jsonOutput} from '../../domain/text/suggestions.js'
-import {withWholeSeconds} from '../../domain/time/output.js'
-import {wrapProse} from './wrap.js'
-
 import type {Failure} from '../../domain/failure.js'
 import {Advice, type Prose} from '../../domain/text/advice.js'
+import {jsonOutput} from '../../domain/text/suggestions.js'
+import {withWholeSeconds} from '../../domain/time/output.js'
 import type {CommandWithFields} from '../result-fields.js'
+import {fieldAt, selectColumns, sortRows, terminalColumns, type Column} from './columns.js'
+import {renderCsv} from './csv.js'
 import type {OutputFormat, View} from './format.js'
 import type {Hints} from './hints.js'
+import {hiddenColumnsLine, renderFields, renderTable} from './table.js'
+import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
+import {wrapProse} from './wrap.js'
 
 export interface RenderOptions {
   readonly format: OutputFormat

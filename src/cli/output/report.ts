@@ -1,13 +1,13 @@
 import {failureDocument, type Failure} from '../../domain/failure.js'
+import {mapText, prose, type Prose} from '../../domain/text/advice.js'
 import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {jsonOutput} from '../../domain/text/suggestions.js'
+import {withWholeSeconds} from '../../domain/time/output.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 import {withLocalNetworkHint} from './local-network.js'
 import {jsonText} from './render.js'
 import {printable} from './text-width.js'
-import {withWholeSeconds} from '../../domain/time/output.js'
-import {mapText, prose, type Prose} from '../../domain/text/advice.js'
 import {singleLine, terminalWidth, wrapProse} from './wrap.js'
 
 /**

@@ -1,10 +1,10 @@
+import {compact} from '../../domain/compact.js'
+import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
 import {fieldAt, columnHeader, type Column} from './columns.js'
+import type {Hints} from './hints.js'
 import {asTime} from './human.js'
 import {printable, textWidth, truncate} from './text-width.js'
 import {wrapHelp, wrapProse} from './wrap.js'
-import type {Hints} from './hints.js'
-import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
-import {compact} from '../../domain/compact.js'
 
 interface TableOptions {
   readonly header: boolean

@@ -1,13 +1,12 @@
 import {Args, Flags} from '@oclif/core'
-
+import {loadConfiguration} from '../../config/load-configuration.js'
+import {WebPageService} from '../../services/guest/web-pages.js'
+import {ShowGuestService, type ShownGuest} from '../../services/overview/show.js'
 import {BaseCommand} from '../base-command.js'
 import {addressColumns} from '../guest/list-command.js'
 import {terminalWidth} from '../output/wrap.js'
-import {guestText, paintGuest} from './show-text.js'
-import {loadConfiguration} from '../../config/load-configuration.js'
-import {WebPageService} from '../../services/guest/web-pages.js'
 import {openWebPage, type WebPage} from '../web-page.js'
-import {ShowGuestService, type ShownGuest} from '../../services/overview/show.js'
+import {guestText, paintGuest} from './show-text.js'
 
 /** Describes a guest. Only the machine-readable formats include its raw options. */
 export abstract class GuestShowCommand extends BaseCommand {

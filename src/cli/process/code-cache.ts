@@ -2,6 +2,7 @@
  * Caches compiled code in the user's cache folder: Node 20 has no cache, and later versions use /tmp. V8 trusts the
  * files, so the folder must be private.
  */
+
 import fs from 'node:fs'
 import Module from 'node:module'
 import os from 'node:os'

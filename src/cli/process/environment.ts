@@ -1,7 +1,6 @@
-import type {Timing} from '../../repositories/pve.js'
-
 import type {Interfaces} from '@oclif/core'
 import type {AppEnvironment} from '../../config/locations.js'
+import type {Timing} from '../../repositories/pve.js'
 import type {Runtime} from './runtime.js'
 
 export function environmentOf(runtime: Runtime, config: Interfaces.Config): AppEnvironment {

@@ -1,5 +1,5 @@
-import type {ExternalNetwork} from '../../repositories/pve.js'
 import {resolveHost} from '../../proxmox/lookup.js'
+import type {ExternalNetwork} from '../../repositories/pve.js'
 
 /** Access to the network outside the cluster; passed in, because services do no I/O. */
 export const externalNetwork: ExternalNetwork = {

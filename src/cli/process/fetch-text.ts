@@ -1,5 +1,5 @@
-import https from 'node:https'
 import type {IncomingMessage} from 'node:http'
+import https from 'node:https'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'

@@ -2,6 +2,7 @@
  * Reads the gzip format (RFC 1952). Node's own gunzip fails if other data follows the archive, as the signature of an
  * OpenWrt image does, and then loses the end of its output.
  */
+
 import {crc32, createInflateRaw} from 'node:zlib'
 
 const MAGIC = Buffer.from('1f8b', 'hex')

@@ -1,5 +1,4 @@
 import {spawnSync} from 'node:child_process'
-
 import type {RawStreams} from './runtime.js'
 
 /** Resets terminal settings that a program may have left behind: a hidden cursor, mouse reports, bracketed paste, keypad keys, colours. */

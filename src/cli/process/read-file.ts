@@ -1,10 +1,9 @@
-import {ResultAsync} from 'neverthrow'
 import {readFile} from 'node:fs/promises'
 import os from 'node:os'
+import {ResultAsync} from 'neverthrow'
 import {expandHome} from '../../config/locations.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
-
 import type {Runtime} from './runtime.js'
 
 /**

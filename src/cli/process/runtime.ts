@@ -1,7 +1,6 @@
 import {fstatSync} from 'node:fs'
 import os from 'node:os'
 import type {Interfaces} from '@oclif/core'
-
 import {systemClock, type Clock} from '../../domain/time/clock.js'
 import {suspendCounter} from '../../domain/time/suspend.js'
 import type {DetachedProcess} from './detached.js'

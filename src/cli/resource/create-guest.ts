@@ -1,6 +1,5 @@
 import type {Result, ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
-
 import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
@@ -8,15 +7,15 @@ import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {configKind} from '../../domain/guest-config/keys.js'
 import {isOn} from '../../domain/resource/fields.js'
 import {isDocument, type Desired, type Document} from '../../domain/resource/resource.js'
-import type {Secret} from '../../domain/text/secret.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {Secret} from '../../domain/text/secret.js'
 import type {ContainerCreateRequest, VmCreateRequest} from '../../services/create/request.js'
-import {containerRequest} from '../create/container.js'
 import {containerSpec} from '../create/container-options.js'
+import {containerRequest} from '../create/container.js'
 import type {GuestFileOptions, InputEnvironment} from '../create/description.js'
 import {keysOfFile, withClass} from '../create/read.js'
-import {vmRequest} from '../create/vm.js'
 import {vmSpec} from '../create/vm-options.js'
+import {vmRequest} from '../create/vm.js'
 
 /** Keys that are applied when the guest is complete, because they would prevent or precede its setup. */
 const APPLIED_LATER = new Set(['protection', 'start'])

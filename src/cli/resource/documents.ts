@@ -1,9 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import type {Violation} from '../../config/format/cross-checks.js'
-import type {Vocabulary} from '../../config/format/violations.js'
 import {keysAt} from '../../config/format/known-keys.js'
 import {checkValue, readValues, type LocatedValue} from '../../config/format/parse-checked.js'
+import type {Vocabulary} from '../../config/format/violations.js'
 import type {ConfigProblem} from '../../config/problem.js'
 import {defined} from '../../domain/defined.js'
 import {dictionary} from '../../domain/dictionary.js'

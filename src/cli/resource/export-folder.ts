@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
 import {replaceFile} from '../../config/replace-file.js'
+import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOf, type Desired, type Document} from '../../domain/resource/resource.js'
 import {filePaths, fileText, headerOf, pathStem} from '../../services/resource/export-files.js'
@@ -11,7 +11,6 @@ import {isNested, kindOf} from '../../services/resource/stages.js'
 import {readTextFile} from '../process/read-file.js'
 import {DocumentParser} from './documents.js'
 import {resourceFiles} from './files.js'
-import {compact} from '../../domain/compact.js'
 
 /** A file in the folder of an export. */
 interface ExistingFile {

@@ -2,7 +2,6 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result} from 'neverthrow'
-
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'

@@ -1,6 +1,5 @@
 import {Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
-
 import {fail} from '../../domain/failure.js'
 import {parsedBy} from '../flags.js'
 import type {FlagValues} from '../list-command.js'

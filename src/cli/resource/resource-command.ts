@@ -1,5 +1,4 @@
 import {ResultAsync, type Result} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
 import type {Change, Desired} from '../../domain/resource/resource.js'

@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result, type ResultAsync} from 'neverthrow'
-
 import type {SecretSource} from '../../config/configuration.js'
 import {expandHome, secretsFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'

@@ -1,9 +1,9 @@
 import {Args} from '@oclif/core'
 import type {Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import {AgentService} from '../../services/shell/agent.js'
 import {BaseCommand} from '../base-command.js'
-import {GuestService} from '../../services/lookup/guests.js'
 
 /** Base of commands that use the guest agent of a VM. */
 export abstract class VmAgentCommand<R extends object = object> extends BaseCommand<R> {

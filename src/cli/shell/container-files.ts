@@ -3,9 +3,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {SshTarget} from '../../domain/shell/ssh-command.js'
 import {fileFailure} from '../../services/shell/files.js'
-import {runInContainer, type ContainerRun} from './container-shell.js'
 import type {LocalSink} from '../process/local-file.js'
 import type {ProcessEnd} from '../process/run.js'
+import {runInContainer, type ContainerRun} from './container-shell.js'
 import type {Ssh} from './ssh.js'
 
 /** A container, and how to connect to its node. */

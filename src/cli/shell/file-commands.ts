@@ -3,12 +3,12 @@ import {Args, Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import {BaseCommand} from '../base-command.js'
 import {durationFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {parseLocalPath} from '../parser-input.js'
 import {localSink, localSource, type LocalSink, type LocalSource} from '../process/local-file.js'
-import {GuestService} from '../../services/lookup/guests.js'
 
 export const fileFlags = {
   timeout: durationFlag({

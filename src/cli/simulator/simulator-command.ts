@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
-
 import {failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
 import {CommandError} from '../command-error.js'

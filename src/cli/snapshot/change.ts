@@ -1,10 +1,10 @@
 import {Args} from '@oclif/core'
 import {defined} from '../../domain/defined.js'
+import {homelab} from '../../domain/text/advice.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import type {BaseCommand} from '../base-command.js'
 import type {ChangeFlags, ChangeOutput} from '../change.js'
 import {changeGuests, type GuestAction} from '../guest/action-command.js'
-import {homelab} from '../../domain/text/advice.js'
 
 export const guestsAndSnapshot = {
   name: Args.string({description: 'Guest name or VMID, followed by the snapshot name.', required: false}),

@@ -2,9 +2,9 @@ import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {CURRENT, type Snapshot} from '../../domain/snapshot/snapshot.js'
 import {buildTree, type TreeLine} from '../../domain/snapshot/tree.js'
 import type {GuestSnapshots} from '../../services/snapshot/snapshots.js'
+import type {Column} from '../output/columns.js'
 import {asYes, asTime} from '../output/human.js'
 import {truncate} from '../output/text-width.js'
-import type {Column} from '../output/columns.js'
 
 /** A snapshot with its guest. */
 export interface SnapshotRow extends Snapshot {

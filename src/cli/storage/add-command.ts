@@ -5,11 +5,11 @@ import type {StorageTypeName} from '../../domain/storage/types.js'
 import {StorageChangeService, type AdditionPreview, type StorageOutcome} from '../../services/storage/change.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
+import type {GlobalFlags} from '../global-flags.js'
+import type {FlagValues} from '../list-command.js'
 import {valuesFrom, type StorageFlagValues, type addFlags} from './flags.js'
 import {storageSecrets} from './secrets.js'
 import {problemsOf, storageText} from './table.js'
-import type {GlobalFlags} from '../global-flags.js'
-import type {FlagValues} from '../list-command.js'
 
 type AddFlags = StorageFlagValues & FlagValues<ReturnType<typeof addFlags>>
 

@@ -1,8 +1,8 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {formatTime} from '../../domain/time/format.js'
 import {probeCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
-import {formatTime} from '../../domain/time/format.js'
 
 const COMPARE = 'Compare it on the server: proxmox-backup-manager cert info'
 

@@ -1,12 +1,12 @@
 import {Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
 import {formatRetention} from '../../domain/backup/retention.js'
+import type {Failure} from '../../domain/failure.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {storageTypeOf, type StorageTypeName} from '../../domain/storage/types.js'
 import {countFlag, dryRunFlag, keepExistingFlag, parallelFlags, textFlag} from '../flags.js'
-import {keepFlags, retentionOf, type KeepFlagValues} from './keep-flags.js'
 import type {FlagValues} from '../list-command.js'
+import {keepFlags, retentionOf, type KeepFlagValues} from './keep-flags.js'
 
 const flag = (description: string) => Flags.boolean({description})
 const openFlag = (description: string) => Flags.boolean({description, allowNo: true})

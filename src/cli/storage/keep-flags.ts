@@ -1,8 +1,8 @@
-import type {Result} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import {checkRetention, KEEP_RULES, parseRetention, type Retention} from '../../domain/backup/retention.js'
-import {countFlag, parsedBy} from '../flags.js'
 import {Flags} from '@oclif/core'
+import type {Result} from 'neverthrow'
+import {checkRetention, KEEP_RULES, parseRetention, type Retention} from '../../domain/backup/retention.js'
+import type {Failure} from '../../domain/failure.js'
+import {countFlag, parsedBy} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 
 const KEEPS = {

@@ -1,16 +1,15 @@
 import {Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
-import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
+import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {BOOLEAN_OPTIONS} from '../../domain/storage/types.js'
 import {normalBoolean} from '../../domain/text/property-string.js'
-import {textFlag} from '../flags.js'
-import {bwlimitFlag, keyringFlag, passwordFlags, sharedFlag, wordsOf} from './flags.js'
-
-import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {ChangePreview, StorageSettings} from '../../services/storage/change.js'
+import {textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {bwlimitFlag, keyringFlag, passwordFlags, sharedFlag, wordsOf} from './flags.js'
 
 export const setFlags = {
   content: textFlag('Content types that the storage can hold, e.g. images,iso,backup.', 'TYPE,TYPE'),

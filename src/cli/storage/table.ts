@@ -1,6 +1,3 @@
-import {asBytes, asPercent, asTime} from '../output/human.js'
-import {renderFields, renderTable} from '../output/table.js'
-
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {
   NodeStorageRow,
@@ -11,6 +8,8 @@ import type {
 } from '../../services/storage/storages.js'
 import type {GuestUsage, StorageUsage} from '../../services/storage/usage.js'
 import type {Column} from '../output/columns.js'
+import {asBytes, asPercent, asTime} from '../output/human.js'
+import {renderFields, renderTable} from '../output/table.js'
 
 const facts = [
   {key: 'content', rank: 2},

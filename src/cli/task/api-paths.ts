@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import {apiPaths, type ApiPath} from '../../repositories/api.js'
 

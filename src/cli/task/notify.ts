@@ -1,10 +1,10 @@
 import type {TaskOutcome, TaskReport} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import type {TargetResult} from '../../services/operation/fan-out.js'
+import {textFlag} from '../flags.js'
 import {runProcess} from '../process/run.js'
 import type {Runtime} from '../process/runtime.js'
 import {shellCommand} from '../process/shell.js'
-import {textFlag} from '../flags.js'
 
 /** Flag of commands that wait for tasks. */
 export const notifyFlag = {

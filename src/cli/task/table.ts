@@ -1,6 +1,6 @@
 import type {TaskSummary} from '../../domain/task/task.js'
-import {asTime, asUptime} from '../output/human.js'
 import type {Column} from '../output/columns.js'
+import {asTime, asUptime} from '../output/human.js'
 
 export const taskColumns: readonly Column<TaskSummary>[] = [
   {key: 'shortId', header: 'TASK', whole: true, default: false, terminal: {default: true}},

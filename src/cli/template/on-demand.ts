@@ -1,9 +1,14 @@
 import {safeTry} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
+import {withRepeatHint} from '../../domain/create/unfinished.js'
 import type {Failure} from '../../domain/failure.js'
+import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {closest} from '../../domain/text/suggest.js'
 import {VmidPicker} from '../../services/create/free-vmid.js'
 import {startAndWaitSteps} from '../../services/create/report.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
+import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
 import {TemplateMaker} from '../../services/template/make.js'
 import {
   confirmMissing,
@@ -11,7 +16,6 @@ import {
   waitForOtherBuild,
   type MissingTemplatePlan,
 } from '../../services/template/on-demand.js'
-import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
 import type {BaseCommand} from '../base-command.js'
 import {runChange, type ChangeFlags, type ChangeOutput} from '../change.js'
 import {newGuestFields} from '../create/preview-text.js'
@@ -21,10 +25,6 @@ import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
-import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
-import {closest} from '../../domain/text/suggest.js'
-import {homelab, prose} from '../../domain/text/advice.js'
-import {withRepeatHint} from '../../domain/create/unfinished.js'
 
 /** The JSON output of `vm create` if it only shows the build of its template. */
 export type TemplateBuildOutput = ChangeOutput<TemplatePreview, BuiltTemplate>

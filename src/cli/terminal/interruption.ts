@@ -1,5 +1,4 @@
 import {setMaxListeners} from 'node:events'
-
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'

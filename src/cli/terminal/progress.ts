@@ -1,5 +1,5 @@
-import {formatDuration} from '../../domain/time/duration.js'
 import type {Prose} from '../../domain/text/advice.js'
+import {formatDuration} from '../../domain/time/duration.js'
 import {printable, truncate} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'

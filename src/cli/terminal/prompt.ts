@@ -1,8 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-
 import {failure, type Failure} from '../../domain/failure.js'
-import {Secret} from '../../domain/text/secret.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
+import {Secret} from '../../domain/text/secret.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {Runtime} from '../process/runtime.js'

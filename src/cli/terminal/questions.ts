@@ -1,6 +1,5 @@
 import {styleText} from 'node:util'
 import {checkbox, input, select} from '@inquirer/prompts'
-
 import {defined} from '../../domain/defined.js'
 import {mapText, type Prose} from '../../domain/text/advice.js'
 import {printable} from '../output/text-width.js'

@@ -1,10 +1,9 @@
 import path from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
-
 import {resolveSecret} from '../../config/resolve-secret.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
-import {Secret} from '../../domain/text/secret.js'
 import {commandLinesIn, type Prose} from '../../domain/text/advice.js'
+import {Secret} from '../../domain/text/secret.js'
 import {readStdin} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 

@@ -1,13 +1,13 @@
 import type {Interfaces} from '@oclif/core'
 import type {Failure} from '../../domain/failure.js'
-import {awakeTime} from '../../domain/time/clock.js'
 import type {Prose} from '../../domain/text/advice.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
+import type {alwaysWaitFlags} from '../flags.js'
+import type {Hints} from '../output/hints.js'
 import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from './interruption.js'
 import type {Progress} from './progress.js'
-import type {alwaysWaitFlags} from '../flags.js'
-import type {Hints} from '../output/hints.js'
 
 /** Default for `--timeout`. */
 export const DEFAULT_TIMEOUT_MS = 30 * 60 * 1000

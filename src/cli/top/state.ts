@@ -1,5 +1,5 @@
-import {dictionary} from '../../domain/dictionary.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {dictionary} from '../../domain/dictionary.js'
 import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'

@@ -1,8 +1,10 @@
 import {guestNoun} from '../../domain/guest.js'
-import {formatSize} from '../../domain/text/size.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskSummary} from '../../domain/task/task.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import {formatSize} from '../../domain/text/size.js'
+import {formatClock} from '../../domain/time/format.js'
 import type {Column} from '../output/columns.js'
 import {asBytes, asPercent, asRate, asTime, asUptime} from '../output/human.js'
 import {renderTable} from '../output/table.js'
@@ -17,8 +19,6 @@ import {
   type BusyGuest,
   type TopState,
 } from './state.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {formatClock} from '../../domain/time/format.js'
 
 interface Screen {
   readonly columns: number

@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {PrivilegeCommand} from '../../cli/access/privilege-command.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {CommandAccess, type CheckedPrivilege} from '../../services/access/command-access.js'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {LoginCommand, type LoggedIn} from '../../cli/context/login-command.js'
 import {authLoginFlags} from '../../cli/context/login-flags.js'
 

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {PrivilegeCommand} from '../../cli/access/privilege-command.js'
 import {textFlag} from '../../cli/flags.js'
 import type {PathPrivileges} from '../../domain/access/command-privileges.js'

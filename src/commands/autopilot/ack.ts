@@ -1,8 +1,7 @@
 import {Args} from '@oclif/core'
-
 import {findingStatus} from '../../autopilot/backup/catalog/status.js'
-import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {acknowledge, findingToAcknowledge} from '../../autopilot/backup/findings.js'
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {markAsPreviews, showResults} from '../../cli/output/results.js'
 

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {reviewGuestDisks} from '../../autopilot/backup/guest-disks.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {haErrors} from '../../autopilot/monitoring/ha.js'

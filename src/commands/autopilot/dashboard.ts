@@ -1,8 +1,8 @@
-import {dashboardLogin} from '../../autopilot/cli/login-link.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {phoneAccessText} from '../../autopilot/setup/install/install.js'
+import {dashboardLogin} from '../../autopilot/cli/login-link.js'
 import {isLoopbackUrl} from '../../autopilot/core/state/daemons.js'
 import {LOGIN_LINK_MINUTES} from '../../autopilot/server/dashboard/access/login-codes.js'
+import {phoneAccessText} from '../../autopilot/setup/install/install.js'
 
 export default class AutopilotDashboard extends AutopilotCommand {
   static override summary = 'Print a login link for the dashboard.'

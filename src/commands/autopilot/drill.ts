@@ -1,13 +1,12 @@
 import {Args, Flags} from '@oclif/core'
-
-import {dryRunFlag} from '../../cli/flags.js'
-import {unknownDrill, withoutPeople, DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
-import {stepNames, isManual} from '../../autopilot/core/settings/drill.js'
-import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
-import {sweptText} from '../../autopilot/cli/output/runs.js'
-import {Drills} from '../../autopilot/restore/drills.js'
 import {runFlags} from '../../autopilot/cli/command.js'
+import {unknownDrill, withoutPeople, DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
+import {sweptText} from '../../autopilot/cli/output/runs.js'
 import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
+import {stepNames, isManual} from '../../autopilot/core/settings/drill.js'
+import {Drills} from '../../autopilot/restore/drills.js'
+import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
+import {dryRunFlag} from '../../cli/flags.js'
 
 const RECOVERY_DRILL = 'recover'
 

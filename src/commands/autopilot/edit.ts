@@ -1,5 +1,4 @@
 import path from 'node:path'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {findAutopilotFile} from '../../autopilot/config/load.js'
 import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {inline} from '../../autopilot/config/draft.js'

@@ -1,8 +1,7 @@
 import {Flags} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/setup/install/install.js'
 import {serveFlags, serveArguments, usesTls} from '../../autopilot/cli/serve.js'
+import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/setup/install/install.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'

@@ -1,13 +1,12 @@
 import {Args, Flags} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {stateLogPath} from '../../autopilot/cli/log/file.js'
 import {DEFAULT_ENTRIES, LogReader, mentions} from '../../autopilot/cli/log/reader.js'
 import type {LogEntry} from '../../autopilot/server/daemon/log-entry.js'
 import {countFlag, momentFlag} from '../../cli/flags.js'
-import {momentAt} from '../../domain/time/moment.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {formatTime} from '../../domain/time/format.js'
+import {momentAt} from '../../domain/time/moment.js'
 
 const FOLLOW_INTERVAL_MS = 500
 

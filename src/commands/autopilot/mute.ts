@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
 import {durationFlag} from '../../cli/flags.js'
 import {homelab, prose} from '../../domain/text/advice.js'

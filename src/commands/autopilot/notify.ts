@@ -1,14 +1,13 @@
 import {Args, Flags} from '@oclif/core'
-
-import type {Autopilot} from '../../autopilot/core/autopilot.js'
-import {Outbox} from '../../autopilot/notifications/outbox.js'
-import {freshSummary} from '../../autopilot/server/daemon/summary.js'
-import {Programs} from '../../autopilot/core/programs/program.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {sendTestMessage} from '../../autopilot/cli/test-message.js'
+import type {Autopilot} from '../../autopilot/core/autopilot.js'
+import {programEnvironment} from '../../autopilot/core/programs/environment.js'
+import {Programs} from '../../autopilot/core/programs/program.js'
+import {Outbox} from '../../autopilot/notifications/outbox.js'
+import {freshSummary} from '../../autopilot/server/daemon/summary.js'
 import {listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
-import {programEnvironment} from '../../autopilot/core/programs/environment.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
 const MAX_SENT = 100

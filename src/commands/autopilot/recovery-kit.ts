@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {kitText, protectOutput, recoveryKit, saveKit} from '../../autopilot/restore/kit/kit.js'
 import {confirm} from '../../cli/change.js'

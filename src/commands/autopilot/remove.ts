@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {deleteBackups, ownBackups, type OwnBackups} from '../../autopilot/backup/removed.js'
 import {storedName} from '../../autopilot/core/settings/settings.js'
 import {EntryCommand} from '../../autopilot/setup/remove/command.js'

@@ -1,6 +1,5 @@
 import {Args} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
-
 import {findRemoved} from '../../autopilot/backup/removed.js'
 import {renameService} from '../../autopilot/config/entries.js'
 import {RENAMEABLE_TYPES} from '../../autopilot/config/validation.js'

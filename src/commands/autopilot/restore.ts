@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {Args} from '@oclif/core'
-
 import {removedServices} from '../../autopilot/backup/removed.js'
 import {
   backupFlags,

@@ -1,14 +1,10 @@
-import type {Result} from 'neverthrow'
 import {Args} from '@oclif/core'
-
-import {limitHeapGrowth} from '../../cli/process/heap.js'
-import {summarizeResults} from '../../cli/output/results.js'
-import {runHistory} from '../../autopilot/core/runs/history.js'
+import type {Result} from 'neverthrow'
 import {auditAfterBackups} from '../../autopilot/backup/audit/run.js'
 import type {BackupOptions} from '../../autopilot/backup/backup.js'
-import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
-import type {Failure} from '../../domain/failure.js'
 import {type RunTexts, AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
+import {DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
+import {nodeUpgradeService} from '../../autopilot/cli/nodes.js'
 import {
   BACKUPS,
   COPIES,
@@ -20,11 +16,14 @@ import {
   UPDATES,
   UPGRADES,
 } from '../../autopilot/cli/output/runs.js'
+import {runHistory} from '../../autopilot/core/runs/history.js'
+import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import {recoveryArguments, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
-import {DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
-import {nodeUpgradeService} from '../../autopilot/cli/nodes.js'
-import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
 import {runsOf, type Runs} from '../../autopilot/server/daemon/kinds.js'
+import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
+import {summarizeResults} from '../../cli/output/results.js'
+import {limitHeapGrowth} from '../../cli/process/heap.js'
+import type {Failure} from '../../domain/failure.js'
 
 const RECENT_RUNS = 100
 

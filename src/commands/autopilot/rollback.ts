@@ -1,14 +1,13 @@
 import {Args, Flags} from '@oclif/core'
-
-import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
+import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
+import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {RollbackRuns} from '../../autopilot/updates/rollback.js'
 import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
-import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
-import {formatTime} from '../../domain/time/format.js'
-import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
-import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
-import type {Backup} from '../../autopilot/core/state/catalog-records.js'
+import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
+import {formatTime} from '../../domain/time/format.js'
 
 export default class AutopilotRollback extends AutopilotCommand {
   static override summary = 'Undo the last update of a service.'

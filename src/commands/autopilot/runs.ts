@@ -1,10 +1,9 @@
 import {Args} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {countFlag, listFlags} from '../../cli/flags.js'
-import {asTime} from '../../cli/output/human.js'
 import {runHistory, runSteps, type StepRow} from '../../autopilot/core/runs/history.js'
 import {stepOutput} from '../../autopilot/core/runs/output.js'
+import {countFlag, listFlags} from '../../cli/flags.js'
+import {asTime} from '../../cli/output/human.js'
 import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRuns extends AutopilotCommand {

@@ -1,10 +1,9 @@
 import {Args} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
 import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
-import {nextScheduled} from '../../domain/time/schedule.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
 
 export default class AutopilotSchedule extends AutopilotCommand {
   static override summary = 'Show or change the backup time.'

@@ -1,6 +1,9 @@
-import {limitHeapGrowth} from '../../cli/process/heap.js'
-import {CredentialCommand} from '../../autopilot/cli/credential-command.js'
 import {actionsOf} from '../../autopilot/cli/actions.js'
+import {loginDigest} from '../../autopilot/cli/cluster-context.js'
+import {CredentialCommand} from '../../autopilot/cli/credential-command.js'
+import {DaemonLog} from '../../autopilot/cli/log/file.js'
+import {recentEntries} from '../../autopilot/cli/log/reader.js'
+import {dashboardLines} from '../../autopilot/cli/login-link.js'
 import {
   addressOf,
   allowedHosts,
@@ -10,14 +13,11 @@ import {
   startWarnings,
   usesTls,
 } from '../../autopilot/cli/serve.js'
-import {dashboardLines} from '../../autopilot/cli/login-link.js'
-import {defined} from '../../domain/defined.js'
-import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
-import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
-import {loginDigest} from '../../autopilot/cli/cluster-context.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
-import {DaemonLog} from '../../autopilot/cli/log/file.js'
-import {recentEntries} from '../../autopilot/cli/log/reader.js'
+import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
+import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
+import {limitHeapGrowth} from '../../cli/process/heap.js'
+import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {STOPS} from '../../autopilot/cli/output/runs.js'
 import {StopRuns} from '../../autopilot/platforms/power.js'

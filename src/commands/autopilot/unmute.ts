@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
 
 export default class AutopilotUnmute extends MuteCommand {

@@ -1,14 +1,13 @@
 import {Args, Flags} from '@oclif/core'
-
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {nodeUpgradeService, upgradePlanText} from '../../autopilot/cli/nodes.js'
+import {UPGRADES} from '../../autopilot/cli/output/runs.js'
+import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
+import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {markAsPreviews, showResults} from '../../cli/output/results.js'
-import {nodeUpgradeService, upgradePlanText} from '../../autopilot/cli/nodes.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut} from '../../services/operation/fan-out.js'
-import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
-import {UPGRADES} from '../../autopilot/cli/output/runs.js'
-import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {confirm} from '../../cli/change.js'
 
 export default class AutopilotUpgradeNodes extends AutopilotCommand {
   static override summary = 'Upgrade Proxmox VE nodes one at a time.'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../cli/base-command.js'
 import {COMPLETION_SCRIPTS, SHELLS} from '../../cli/completion/scripts.js'
 

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../cli/base-command.js'
 import {installCompletion, loginShell, type Installed} from '../../cli/completion/install.js'
 import {SHELLS, type Shell} from '../../cli/completion/scripts.js'

@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import {confirmFlags} from '../../cli/flags.js'
 import {parseLocalPath} from '../../cli/parser-input.js'

@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import type {ContextRow} from '../../cli/context/fields.js'
 import {loginFlags} from '../../cli/context/login-flags.js'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import {checkedLoginFields, type CheckedLogin} from '../../cli/context/fields.js'
 

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 
 export default class ContextUse extends ConfigurationCommand<{name: string; changed: boolean; file: string}> {

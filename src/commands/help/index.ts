@@ -1,5 +1,4 @@
 import {Args, loadHelpClass} from '@oclif/core'
-
 import {BaseCommand} from '../../cli/base-command.js'
 
 export default class Help extends BaseCommand<{topic: string}> {

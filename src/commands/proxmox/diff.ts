@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {momentFlag} from '../../cli/flags.js'
 import {filesFlag, planFlags} from '../../cli/resource/flags.js'
 import {planText, planView} from '../../cli/resource/plan-text.js'

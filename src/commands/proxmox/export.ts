@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../cli/base-command.js'
 import {dryRunFlag, textFlag} from '../../cli/flags.js'
 import {kindRemedy} from '../../cli/resource/documents.js'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {countFlag} from '../../cli/flags.js'
 import {HistoryStore} from '../../cli/history/store.js'
 import {historyColumns, readHistory, recordView, type RecordView} from '../../cli/history/view.js'

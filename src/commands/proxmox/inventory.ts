@@ -1,10 +1,9 @@
 import {Flags} from '@oclif/core'
 import {hostFlags, HostsCommand} from '../../cli/guest/hosts-command.js'
+import type {OutputFormat} from '../../cli/output/format.js'
 import {jsonText} from '../../cli/output/render.js'
 import {dynamicInventory, hostVariables, staticInventory} from '../../domain/guest/host-files.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-
-import type {OutputFormat} from '../../cli/output/format.js'
 
 export default class Inventory extends HostsCommand {
   static override summary = 'Print an Ansible inventory of the VMs and containers.'

@@ -1,6 +1,5 @@
 import {Args, Flags} from '@oclif/core'
 import {Result} from 'neverthrow'
-
 import type {ChangeFlags} from '../../cli/change.js'
 import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {HistoryStore} from '../../cli/history/store.js'

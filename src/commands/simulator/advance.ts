@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {commandInstance} from '../../simulator/instance/instance.js'

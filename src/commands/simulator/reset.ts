@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {confirmFlags} from '../../cli/flags.js'
 import {parseLocalPath} from '../../cli/parser-input.js'
 import {SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'

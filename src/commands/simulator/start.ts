@@ -1,11 +1,10 @@
 import {Flags} from '@oclif/core'
-
 import {countFlag} from '../../cli/flags.js'
 import {parseLocalPath} from '../../cli/parser-input.js'
 import {speedFlag, SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'
 import {serveHere} from '../../simulator/instance/foreground.js'
-import {instanceTokenSecret, type InstanceRequest, startInstance} from '../../simulator/instance/instance.js'
 import type {InstanceRecord} from '../../simulator/instance/instance-files.js'
+import {instanceTokenSecret, type InstanceRequest, startInstance} from '../../simulator/instance/instance.js'
 
 export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
   static override description = [

@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {SimulatorCommand, simulatorFlags} from '../../cli/simulator/simulator-command.js'
 import {stopInstance} from '../../simulator/instance/instance.js'
 

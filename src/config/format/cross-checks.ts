@@ -1,11 +1,11 @@
 import {parseIgnoreRule} from '../../domain/audit/ignore.js'
 import {importName, parseChecksum} from '../../domain/file/image.js'
 import {checkGuestName} from '../../domain/guest/name.js'
-import {closest} from '../../domain/text/suggest.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {splitCommand} from '../../domain/text/split-command.js'
+import {closest} from '../../domain/text/suggest.js'
 import {asRecord} from '../../domain/unknown-value.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 /** A problem without its position in the text. */
 export interface Violation {

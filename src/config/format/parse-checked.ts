@@ -12,10 +12,9 @@ import {
   type Document,
 } from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
-
-import {violationsOf, type Vocabulary} from './violations.js'
-import type {Violation} from './cross-checks.js'
 import type {ConfigProblem} from '../problem.js'
+import type {Violation} from './cross-checks.js'
+import {violationsOf, type Vocabulary} from './violations.js'
 
 interface TextForm<T> extends Vocabulary {
   /** Schema of the values. Its objects must be strict, so that unknown keys are reported. */

@@ -1,11 +1,10 @@
 import type {Result} from 'neverthrow'
-
 import {dictionary} from '../../domain/dictionary.js'
-import {crossChecks} from './cross-checks.js'
 import type {FileSettings} from '../configuration.js'
+import type {ConfigProblem} from '../problem.js'
+import {crossChecks} from './cross-checks.js'
 import {keysAt} from './known-keys.js'
 import {parseChecked} from './parse-checked.js'
-import type {ConfigProblem} from '../problem.js'
 import {configurationSchema} from './schema.js'
 import {settingsOf, type Folders} from './settings-of.js'
 

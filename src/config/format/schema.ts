@@ -1,9 +1,8 @@
 import * as z from 'zod/mini'
-
-import {parseSize} from '../../domain/text/size.js'
 import {OS_TYPES} from '../../domain/create/vm-hardware.js'
-import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {described, optional, titled} from '../../domain/described.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {parseSize} from '../../domain/text/size.js'
 
 /**
  * The schema of a configuration file. Rules that involve several keys are in `cross-checks.ts`, so that a wrong type in one place

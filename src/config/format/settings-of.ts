@@ -1,19 +1,18 @@
-import {parseIgnoreRule} from '../../domain/audit/ignore.js'
-import type {SshSettings} from '../../domain/shell/ssh-command.js'
-import type {CreationDefaults} from '../../domain/create/defaults.js'
 import path from 'node:path'
-
+import {parseIgnoreRule} from '../../domain/audit/ignore.js'
+import type {CreationDefaults} from '../../domain/create/defaults.js'
 import {defined} from '../../domain/defined.js'
 import {parseChecksum} from '../../domain/file/image.js'
-import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
+import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {Secret} from '../../domain/text/secret.js'
 import {parseSize, type SizeUnit} from '../../domain/text/size.js'
-import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {splitCommand} from '../../domain/text/split-command.js'
 import type {ContextSettings, FileSettings, Login, MachineClass, SecretSource, TrustSetting} from '../configuration.js'
 import {expandHome} from '../locations.js'
 import type {RawConfiguration, RawContext, RawCreation, RawImage} from './schema.js'
-import {splitCommand} from '../../domain/text/split-command.js'
 
 export interface Folders {
   /** The configuration file; relative paths start at its folder. */

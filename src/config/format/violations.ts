@@ -1,5 +1,4 @@
 import type {$ZodIssue} from 'zod/v4/core'
-
 import {dictionary} from '../../domain/dictionary.js'
 import {closest} from '../../domain/text/suggest.js'
 import type {Violation} from './cross-checks.js'

@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
 import type * as z from 'zod/mini'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {jsonOf} from '../../domain/unknown-value.js'
 

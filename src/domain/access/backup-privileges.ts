@@ -1,8 +1,8 @@
+import {compact} from '../compact.js'
 import {dictionary} from '../dictionary.js'
 import type {CommandLine} from './command-line.js'
 import {inRelease} from './command-privileges.js'
 import {optionGrants} from './creation-privileges.js'
-import {compact} from '../compact.js'
 
 type Rule = (line: CommandLine, release: string) => readonly string[]
 

@@ -1,13 +1,14 @@
 /** Question 3: is everything in the backup? */
+
 import {excludedDisks, nodeFolders} from '../backup/coverage.js'
 import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
-import {topicOf, type Guest, type GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
+import {topicOf, type Guest, type GuestType} from '../guest.js'
+import {homelab, inSequence, joinProse, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {shellWord} from '../text/shell-words.js'
-import {homelab, inSequence, joinProse, prose} from '../text/advice.js'
 import {workingJobs} from './coverage.js'
 import {newestGood, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'

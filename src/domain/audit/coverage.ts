@@ -1,11 +1,12 @@
 /** Question 1: will the guest be backed up? `not-backed-up` cannot answer it, because it counts disabled jobs. */
-import {compact} from '../compact.js'
+
 import {isByAutopilot} from '../backup/autopilot-mark.js'
+import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
 import {guestsOfJob, type BackupJob} from '../job/job.js'
 import {nextDue, runsMoreOften} from '../job/last-run.js'
-import {DAY_MS} from '../time/duration.js'
 import {homelab} from '../text/advice.js'
+import {DAY_MS} from '../time/duration.js'
 import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFacts, type GuestFacts} from './facts.js'
 import {problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'

@@ -1,12 +1,12 @@
+import {compact} from '../compact.js'
 import {defined} from '../defined.js'
 import type {Finding, Severity} from '../finding.js'
 import {groupBy} from '../group-by.js'
 import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
-import {shortList} from '../text/lines.js'
 import {homelab, inSequence, type Advice, type Prose} from '../text/advice.js'
+import {shortList} from '../text/lines.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
 import {sharedReason} from './shared-reason.js'
-import {compact} from '../compact.js'
 
 const MAX_NAMES = 4
 

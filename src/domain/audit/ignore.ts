@@ -1,10 +1,10 @@
 import {ok, type Result} from 'neverthrow'
+import type {FailureDetails} from '../failure-details.js'
 import {fail, type Failure} from '../failure.js'
 import {findGuestsByName} from '../guest.js'
 import {closest} from '../text/suggest.js'
 import {AUDIT_CODES} from './codes.js'
 import type {Fault} from './finding.js'
-import type {FailureDetails} from '../failure-details.js'
 
 /** `doctor` and the autopilot report full disks in guests. The reason of such a rule is the mount point. */
 const CODES = [...AUDIT_CODES, 'guest-disk-full'] as const

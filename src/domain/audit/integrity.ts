@@ -1,8 +1,9 @@
 /** Question 4: is the backup this guest's, and is it intact? */
+
 import type {Backup} from '../backup/backup.js'
 import {groupBy} from '../group-by.js'
-import {formatSize} from '../text/size.js'
 import {homelab, prose} from '../text/advice.js'
+import {formatSize} from '../text/size.js'
 import {isInFuture} from '../time/clock.js'
 import {DAY_MS} from '../time/duration.js'
 import {workingJobs} from './coverage.js'

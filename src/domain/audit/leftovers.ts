@@ -1,6 +1,6 @@
 import {topicOf} from '../guest.js'
-import {DAY_MS} from '../time/duration.js'
 import {homelab} from '../text/advice.js'
+import {DAY_MS} from '../time/duration.js'
 import type {AuditFacts} from './facts.js'
 import {warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'

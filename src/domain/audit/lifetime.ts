@@ -1,11 +1,12 @@
 /** Proxmox VE reuses VMIDs. These functions use the task history to tell a guest from others with the same VMID. */
+
 import type {Backup} from '../backup/backup.js'
-import type {Guest} from '../guest.js'
 import {createdAt} from '../guest-config/origin.js'
+import type {Guest} from '../guest.js'
+import {vmCreationTime} from '../guest/identity.js'
 import type {TaskSummary} from '../task/task.js'
 import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
 import {timeOf, type ClusterFacts, type GuestConfig} from './facts.js'
-import {vmCreationTime} from '../guest/identity.js'
 
 /** Times in ms since 1970. 0 means unknown. */
 interface Lifetime {

@@ -1,11 +1,12 @@
 /** Question 6: would anybody hear of a failure? */
+
+import {compact} from '../compact.js'
 import type {BackupJob} from '../job/job.js'
 import {hasKnownMode, reportsFailures, usesLegacyMail, type NotificationSetup} from '../job/notifications.js'
 import {homelab} from '../text/advice.js'
 import {enabledJobs} from './coverage.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
 import {warning, type Fault} from './finding.js'
-import {compact} from '../compact.js'
 
 const ROUTE_ERRORS =
   'Under Datacenter > Notifications, route errors to a target that reaches you. The default target needs an email address for root@pam.'

@@ -1,4 +1,5 @@
 /** Chooses the storages and jobs that fixes suggest. */
+
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import {homelab} from '../text/advice.js'

@@ -1,9 +1,10 @@
 /** Quotes the log of a backup run. Its wording never decides whether there is a fault. */
+
 import {FREEZE_FAILURE} from '../backup/log.js'
 import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../backup/tmpdir.js'
 import type {BackupTask} from '../job/last-run.js'
-import {withoutArguments} from '../text/failed-command.js'
 import {homelab, prose} from '../text/advice.js'
+import {withoutArguments} from '../text/failed-command.js'
 import {warning, type Fault} from './finding.js'
 import {maskNumbers} from './shared-reason.js'
 

@@ -1,9 +1,13 @@
 /** Question 2: was the guest backed up? Each job is judged by its own schedule, its last run and its storage. */
+
+import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
-import {canHoldLock} from '../task/locks.js'
 import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
+import {canHoldLock} from '../task/locks.js'
 import type {TaskSummary} from '../task/task.js'
+import {homelab, prose, runOn} from '../text/advice.js'
 import {DAY_MS, formatDuration} from '../time/duration.js'
+import {formatTimeWithZone} from '../time/format.js'
 import type {AuditCode} from './codes.js'
 import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
 import {newestGood, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
@@ -11,9 +15,6 @@ import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {finishedBackupFaults, withRunErrors} from './run-errors.js'
 import {isAsleep, listingFailure, savedBeforeSleep} from './sleeping.js'
-import {homelab, prose, runOn} from '../text/advice.js'
-import {formatTimeWithZone} from '../time/format.js'
-import {compact} from '../compact.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000

@@ -1,4 +1,5 @@
 /** One cause reads differently for each guest, because messages contain VMIDs, dates, sizes and digests. */
+
 import {shortList} from '../text/lines.js'
 
 const NUMBER = /([\da-f]{8,}|\d+)/

@@ -2,6 +2,7 @@
  * A hook script or another program can wake a backup server for each run. Between runs, its storage is offline or
  * disabled, and only the task logs show what was saved.
  */
+
 import type {BackupTask} from '../job/last-run.js'
 import {storageNamed, type AuditedJob, type ClusterFacts, type GuestFacts} from './facts.js'
 import {lifetimeOf} from './lifetime.js'

@@ -1,6 +1,8 @@
 /** Question 5: would the backup survive the event that destroys the guest? */
+
 import type {Backup} from '../backup/backup.js'
 import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
+import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import {homelab} from '../text/advice.js'
@@ -9,7 +11,6 @@ import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
-import {compact} from '../compact.js'
 
 /** On ZFS, the size of the root file system changes slightly between two requests. */
 const SIZE_TOLERANCE = 0.0005

@@ -1,4 +1,5 @@
 /** A sync job of Proxmox Backup Server reports success even if it copies nothing. Only the lists of both storages show it. */
+
 import {copyKey} from '../backup/backup.js'
 import {groupBy} from '../group-by.js'
 import {DAY_MS} from '../time/duration.js'

@@ -1,11 +1,12 @@
 /** Applies the results of backup tests to the audit. */
+
 import {parseBackupVolume} from '../backup/backup.js'
 import {currentTest, isFailedRestore, repairAdvice, testWithUnits, type RecordedTest} from '../restore-test/recorded.js'
 import {failedUnitsWarning} from '../restore-test/units.js'
+import {homelab, prose} from '../text/advice.js'
 import {timeOf, type AuditFacts, type GuestFacts} from './facts.js'
 import {problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
-import {homelab, prose} from '../text/advice.js'
 
 export interface LastTest extends Pick<RecordedTest, 'reason' | 'testedAt'> {
   readonly result: Exclude<RecordedTest['result'], 'skipped'>

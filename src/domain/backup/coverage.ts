@@ -1,9 +1,9 @@
-import type {Backup} from './backup.js'
 import {readDisk} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
+import type {Backup} from './backup.js'
 
 /** A disk that is not backed up. */
 export interface ExcludedDisk {

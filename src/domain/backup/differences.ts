@@ -1,12 +1,12 @@
 import {readDisk} from '../device/disks.js'
-import type {GuestType} from '../guest.js'
 import {isDiskKey, isSecretKey} from '../guest-config/keys.js'
+import {isGenerated} from '../guest-config/server-keys.js'
+import type {GuestType} from '../guest.js'
+import {VARIABLE_KEY} from '../raw-lxc-keys.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {parsePropertyString} from '../text/property-string.js'
 import type {RestoreKind, RestorePlan} from './restore-plan.js'
 import {asSavedValues} from './root-settings.js'
-import {isGenerated} from '../guest-config/server-keys.js'
-import {VARIABLE_KEY} from '../raw-lxc-keys.js'
 
 /** A setting whose restored value differs from the backup. An absent value means that the setting is not set. */
 export interface Difference {

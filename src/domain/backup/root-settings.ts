@@ -1,10 +1,10 @@
-import {rootOnlyOptions} from '../guest-config/root-options.js'
 import {readDisk} from '../device/disks.js'
-import type {GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
-import {naturalOrder} from '../text/natural-order.js'
-import {maskOption} from '../text/mask.js'
+import {rootOnlyOptions} from '../guest-config/root-options.js'
+import type {GuestType} from '../guest.js'
 import {VARIABLE_KEY, withoutHarmlessLines} from '../raw-lxc-keys.js'
+import {maskOption} from '../text/mask.js'
+import {naturalOrder} from '../text/natural-order.js'
 
 type Values = Readonly<Record<string, string>>
 

@@ -1,8 +1,8 @@
-import type {ClusterResources} from './resources.js'
 import {defined} from '../defined.js'
 import {byVmid, type Guest, type Usage} from '../guest.js'
-import {naturalOrder} from '../text/natural-order.js'
 import type {ClusterNode} from '../node/node.js'
+import {naturalOrder} from '../text/natural-order.js'
+import type {ClusterResources} from './resources.js'
 
 /** A line of the cluster's log. */
 export interface ClusterLogEntry {

@@ -1,10 +1,10 @@
 import {cloudInitDrive, encodeSshKeys} from '../guest-config/cloud-init.js'
 import type {GuestOptions} from '../guest-config/options.js'
+import type {UserData} from '../guest-config/user-data.js'
 import {parseNics} from '../guest/address.js'
-import {parsePropertyString} from '../text/property-string.js'
 import {homelab, mapCommands, type Advice, type Prose} from '../text/advice.js'
 import type {Token} from '../text/command-line.js'
-import type {UserData} from '../guest-config/user-data.js'
+import {parsePropertyString} from '../text/property-string.js'
 
 type Config = Readonly<Record<string, unknown>>
 

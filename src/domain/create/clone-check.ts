@@ -1,13 +1,13 @@
 import type {ClusterResources} from '../cluster/resources.js'
-import {failure, type Failure} from '../failure.js'
-import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
-import {isDiskKey} from '../guest-config/keys.js'
-import {holdsDisksOf} from '../storage/storage.js'
-import {nodeNotFound} from '../node/node.js'
-import {attachedSeed} from '../guest-config/seed-volume.js'
-import {homelab, prose, type Prose} from '../text/advice.js'
 import type {FailureDetails, FailureReason} from '../failure-details.js'
+import {failure, type Failure} from '../failure.js'
+import {isDiskKey} from '../guest-config/keys.js'
+import {attachedSeed} from '../guest-config/seed-volume.js'
+import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
+import {nodeNotFound} from '../node/node.js'
+import {holdsDisksOf} from '../storage/storage.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** Everything that decides whether a clone is possible. */
 export interface CloneFacts {

@@ -1,11 +1,11 @@
 import type {ClusterResources} from '../cluster/resources.js'
-import {cloneObstacle} from './clone-check.js'
 import {defined} from '../defined.js'
 import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest} from '../guest.js'
-import {holdsDisksOf, type NodeStorage} from '../storage/storage.js'
 import {guestNeeds} from '../placement/needs.js'
 import type {CloneRoute} from '../placement/placement.js'
+import {holdsDisksOf, type NodeStorage} from '../storage/storage.js'
+import {cloneObstacle} from './clone-check.js'
 
 /** A full clone that is wanted on a node without a copy of its template. */
 interface RemoteClone {

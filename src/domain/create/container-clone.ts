@@ -1,16 +1,16 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {compact} from '../compact.js'
-import type {ContainerSetup} from './container-setup.js'
-import {plainOptions} from './memory.js'
-import type {CreationDefaults} from './defaults.js'
 import {diskValue} from '../device/disk-spec.js'
-import {fail, type Failure} from '../failure.js'
 import {storageOf} from '../device/disks.js'
-import {netOptions} from '../device/nics.js'
-import type {GuestOptions} from '../guest-config/options.js'
 import {checkGateways, netValue, numberedNets, type NetSpec} from '../device/net-spec.js'
+import {netOptions} from '../device/nics.js'
+import {fail, type Failure} from '../failure.js'
+import type {GuestOptions} from '../guest-config/options.js'
 import {parsePropertyString, formatPropertyString} from '../text/property-string.js'
 import type {Secret} from '../text/secret.js'
+import type {ContainerSetup} from './container-setup.js'
+import type {CreationDefaults} from './defaults.js'
+import {plainOptions} from './memory.js'
 
 /** The maximum number of mount points and NICs of a container. */
 const MAX_DEVICES = {mp: 256, net: 32}

@@ -1,10 +1,9 @@
 import {ok, type Result} from 'neverthrow'
 import type {DiskSpec} from '../device/disk-spec.js'
-import {fail, type Failure} from '../failure.js'
 import type {NetSpec} from '../device/net-spec.js'
-import {isTimeZone} from '../time/zone.js'
-
+import {fail, type Failure} from '../failure.js'
 import type {GuestOptions} from '../guest-config/options.js'
+import {isTimeZone} from '../time/zone.js'
 
 /**
  * The requested container. Absent values default to those of a new container, or for a clone to those of its template.

@@ -1,8 +1,8 @@
 import {netOptions} from '../device/nics.js'
 import type {GuestType} from '../guest.js'
 import {parseNics} from '../guest/address.js'
-import {isTrueWord} from '../text/property-string.js'
 import {homelab, prose, type Advice, type Prose} from '../text/advice.js'
+import {isTrueWord} from '../text/property-string.js'
 
 /** A planned clone, or a guest that is restored beside its original. */
 export interface GuestCopy {

@@ -1,9 +1,9 @@
-import {dictionary} from '../dictionary.js'
 import {defined} from '../defined.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {bootDisk, proxmoxSize, readDisk} from '../device/disks.js'
 import type {NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
+import {dictionary} from '../dictionary.js'
 import {cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
 import {plainValue, readConfigValue, sameConfigValue, type ConfigValue} from '../guest-config/config.js'
 import {isDiskKey} from '../guest-config/keys.js'
@@ -13,8 +13,8 @@ import {formatPropertyString, parsePropertyString} from '../text/property-string
 import type {ContainerSetup} from './container-setup.js'
 import type {CreationDefaults} from './defaults.js'
 import {plainOptions} from './memory.js'
-import type {VmHardware} from './vm-hardware.js'
 import {variablesToSet} from './variables.js'
+import type {VmHardware} from './vm-hardware.js'
 
 type Config = Readonly<Record<string, unknown>>
 type Properties = ReadonlyMap<string, string>

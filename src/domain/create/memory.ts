@@ -1,8 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {formatSize} from '../text/size.js'
-
 import type {GuestOptions} from '../guest-config/options.js'
+import {formatSize} from '../text/size.js'
 import {MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
 

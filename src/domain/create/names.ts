@@ -1,8 +1,8 @@
 import {ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
 import {guestLabel, type Guest} from '../guest.js'
-import {namelessWarnings} from '../guest/nameless.js'
 import {checkGuestName} from '../guest/name.js'
+import {namelessWarnings} from '../guest/nameless.js'
 
 /** The failure for a requested VMID that is in use; undefined if it is free. */
 export function vmidTaken(vmid: number | undefined, guests: readonly Guest[]): Failure | undefined {

@@ -1,14 +1,14 @@
+import {compact} from '../compact.js'
+import {diskValue, type DiskSpec} from '../device/disk-spec.js'
+import {DEFAULT_BRIDGE, netValue, type NetSpec} from '../device/net-spec.js'
+import type {GuestOptions} from '../guest-config/options.js'
+import {rootOptionsIn, type RootOptions} from '../guest-config/root-options.js'
+import type {StorageNeed} from '../placement/new-guest.js'
+import type {Secret} from '../text/secret.js'
 import {MIB} from '../units.js'
 import {isBindMount, type ContainerSetup} from './container-setup.js'
-import {plainOptions} from './memory.js'
 import type {CreationDefaults} from './defaults.js'
-import {diskValue, type DiskSpec} from '../device/disk-spec.js'
-import type {GuestOptions} from '../guest-config/options.js'
-import type {StorageNeed} from '../placement/new-guest.js'
-import {DEFAULT_BRIDGE, netValue, type NetSpec} from '../device/net-spec.js'
-import type {Secret} from '../text/secret.js'
-import {rootOptionsIn, type RootOptions} from '../guest-config/root-options.js'
-import {compact} from '../compact.js'
+import {plainOptions} from './memory.js'
 
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB

@@ -1,16 +1,16 @@
-import type {GuestOptions} from '../guest-config/options.js'
-import {compact} from '../compact.js'
 import {err, ok, type Result} from 'neverthrow'
-import {MIB} from '../units.js'
-import type {CreationDefaults} from './defaults.js'
+import {compact} from '../compact.js'
 import type {DiskSpec} from '../device/disk-spec.js'
+import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
+import {bootOrder, cdromSlot, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
 import {cloudInitDrive} from '../guest-config/cloud-init.js'
+import type {GuestOptions} from '../guest-config/options.js'
 import type {StorageNeed} from '../placement/new-guest.js'
-import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
-import {plainOptions} from './memory.js'
 import {formatPropertyString} from '../text/property-string.js'
-import {bootOrder, cdromSlot, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
+import {MIB} from '../units.js'
+import type {CreationDefaults} from './defaults.js'
+import {plainOptions} from './memory.js'
 import {
   DEFAULT_CORES,
   DEFAULT_CPU,

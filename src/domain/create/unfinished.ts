@@ -6,8 +6,8 @@ import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {Unfinished} from '../guest-config/origin.js'
 import {guestLabel, topicOf, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
-import {scriptLogHint} from './setup-script.js'
 import {homelab, prose, sentences, type Prose} from '../text/advice.js'
+import {scriptLogHint} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>
 

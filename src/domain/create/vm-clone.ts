@@ -2,16 +2,15 @@ import {ok, safeTry, type Result} from 'neverthrow'
 import {bootDisk, storageOf} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
-import {attachedSeed} from '../guest-config/seed-volume.js'
 import {bootOrder, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
 import {cloudInitDrive, cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
-import {plainOptions} from './memory.js'
-import type {VmHardware} from './vm-hardware.js'
-
 import type {GuestOptions} from '../guest-config/options.js'
+import {attachedSeed} from '../guest-config/seed-volume.js'
 import type {Secret} from '../text/secret.js'
 import type {CreationDefaults} from './defaults.js'
+import {plainOptions} from './memory.js'
+import type {VmHardware} from './vm-hardware.js'
 
 /** What to change in the clone of a VM. */
 export interface CloneChanges {

@@ -1,14 +1,13 @@
 import {ok, type Result} from 'neverthrow'
+import type {DiskSpec} from '../device/disk-spec.js'
+import type {NetSpec} from '../device/net-spec.js'
 import {dictionary} from '../dictionary.js'
+import {fail, type Failure} from '../failure.js'
+import type {GuestOptions} from '../guest-config/options.js'
+import {formatSize, parseSize} from '../text/size.js'
 import {GIB, MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
-import type {DiskSpec} from '../device/disk-spec.js'
-import {fail, type Failure} from '../failure.js'
 import {checkMemory, wholeMib} from './memory.js'
-import type {NetSpec} from '../device/net-spec.js'
-import {formatSize, parseSize} from '../text/size.js'
-
-import type {GuestOptions} from '../guest-config/options.js'
 
 /** The requested hardware. Absent values default to those of a new VM, or for a clone to those of its template. */
 export interface VmHardware {

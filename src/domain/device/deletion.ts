@@ -1,7 +1,7 @@
 import {failure, type Failure} from '../failure.js'
 import {topicOf, guestLabel, type Guest} from '../guest.js'
-import {disksOf, storageOf, type DiskLine} from './disks.js'
 import {homelab, prose, runOn} from '../text/advice.js'
+import {disksOf, storageOf, type DiskLine} from './disks.js'
 
 /** A volume that is deleted with its guest. */
 export interface DeletedVolume {

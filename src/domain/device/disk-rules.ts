@@ -1,9 +1,9 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import type {DiskKind, GuestDisk} from './disks.js'
 import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
-import {formatSize, parseSize} from '../text/size.js'
 import {homelab, prose} from '../text/advice.js'
+import {formatSize, parseSize} from '../text/size.js'
+import type {DiskKind, GuestDisk} from './disks.js'
 
 /** Why an operation is not possible with some kinds of disks. */
 type Reasons = Readonly<Partial<Record<DiskKind, string>>>

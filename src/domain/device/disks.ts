@@ -1,5 +1,5 @@
-import {defined} from '../defined.js'
 import {err, ok, type Result} from 'neverthrow'
+import {defined} from '../defined.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {hasSetting, pendingMark, settingKeys, type GuestSettings, type PendingMark} from '../guest-config/pending.js'

@@ -1,12 +1,12 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {guestLabel, type Guest, type GuestType} from '../guest.js'
 import {hasSetting, pendingMark, settingKeys, type GuestSettings, type PendingMark} from '../guest-config/pending.js'
+import {guestLabel, type Guest, type GuestType} from '../guest.js'
+import {homelab, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {NIC_MODELS, type NetSpec} from './net-spec.js'
 import {splitPropertyString} from '../text/property-string.js'
 import {closest} from '../text/suggest.js'
-import {homelab, prose} from '../text/advice.js'
+import {NIC_MODELS, type NetSpec} from './net-spec.js'
 
 /** A NIC in the configuration of a VM or container. */
 export interface NicLine {

@@ -1,9 +1,9 @@
 import {ok, type Result} from 'neverthrow'
-import {parseDiskSpec, withBackupDefault, type DiskSpec} from './disk-spec.js'
 import {fail, type Failure} from '../failure.js'
-import {diskAt, disksOf} from './disks.js'
 import type {GuestSettings} from '../guest-config/pending.js'
 import {guestLabel, type Guest} from '../guest.js'
+import {parseDiskSpec, withBackupDefault, type DiskSpec} from './disk-spec.js'
+import {diskAt, disksOf} from './disks.js'
 
 /** A disk to add to a guest. */
 export interface RequestedDisk {

@@ -1,6 +1,6 @@
 import {ok, Result} from 'neverthrow'
-import {BUS_SLOTS, checkBus, diskValue, type DiskSpec} from './disk-spec.js'
 import {fail, type Failure} from '../failure.js'
+import {BUS_SLOTS, checkBus, diskValue, type DiskSpec} from './disk-spec.js'
 import {netValue, type NetSpec} from './net-spec.js'
 
 /** Maximum number of NICs of a VM. */

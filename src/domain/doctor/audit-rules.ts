@@ -1,4 +1,5 @@
 /** Presents the backup audit as findings of `doctor`. */
+
 import {UNKNOWN_CODES, type AuditCode} from '../audit/codes.js'
 import {NOTIFICATIONS_CHECK, type SkippedCheck} from '../audit/facts.js'
 import type {AuditReport} from '../audit/report.js'

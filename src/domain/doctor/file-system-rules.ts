@@ -1,4 +1,5 @@
 import type {IgnoreRule} from '../audit/ignore.js'
+import type {GuestDisk} from '../device/disks.js'
 import {findGuestsByName, guestArgumentFor, nameOf, topicOf, type Guest} from '../guest.js'
 import type {FileSystemUse} from '../guest/file-systems.js'
 import {prose, homelab, type Prose} from '../text/advice.js'
@@ -6,7 +7,6 @@ import {counted, oneLine, shortList} from '../text/lines.js'
 import {formatSize} from '../text/size.js'
 import type {Diagnosis} from './finding.js'
 import {ALMOST_FULL} from './storage-rules.js'
-import type {GuestDisk} from '../device/disks.js'
 
 /** The suggested growth, as a share of the file system. A full one is then 80% full. */
 const GROWTH = 0.25

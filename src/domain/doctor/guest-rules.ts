@@ -6,12 +6,12 @@ import {readHaResources} from '../placement/ha-rules.js'
 import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
 import {lockMeaning} from '../task/locks.js'
-import {formatSize} from '../text/size.js'
 import {homelab, prose, runOn} from '../text/advice.js'
+import {formatSize} from '../text/size.js'
+import {formatTimeWithZone} from '../time/format.js'
 import {type Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 import type {StorageOnNode} from './storage-rules.js'
-import {formatTimeWithZone} from '../time/format.js'
 
 const DAY_MS = 24 * 60 * 60 * 1000
 const SNAPSHOT_DAYS = 30

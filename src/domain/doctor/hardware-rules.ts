@@ -1,7 +1,7 @@
 import type {CephHealth} from '../cluster/health.js'
 import type {DiskCondition, PhysicalDisk, StoragePool} from '../node/physical-disk.js'
-import {shellWord} from '../text/shell-words.js'
 import {homelab} from '../text/advice.js'
+import {shellWord} from '../text/shell-words.js'
 import {type Diagnosis} from './finding.js'
 import type {OnNode} from './node-rules.js'
 

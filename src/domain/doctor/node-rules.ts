@@ -1,6 +1,6 @@
 import {hasPrivilege, type Permissions} from '../access/permissions.js'
-import {keepsQuorum, type QuorumDevice} from '../cluster/votes.js'
 import type {ClusterStatus} from '../cluster/resources.js'
+import {keepsQuorum, type QuorumDevice} from '../cluster/votes.js'
 import {nameOf, type Guest} from '../guest.js'
 import {
   CLOCK_TOLERANCE_SECONDS,
@@ -13,13 +13,13 @@ import {
   type Subscription,
 } from '../node/info.js'
 import type {ClusterNode} from '../node/node.js'
+import {isEnterprise} from '../node/package-sources.js'
+import {homelab, runOn, type Advice} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
 import {formatDuration} from '../time/duration.js'
-import {type Diagnosis} from './finding.js'
-import {isEnterprise} from '../node/package-sources.js'
-import {homelab, runOn, type Advice} from '../text/advice.js'
 import {formatTimeWithZone} from '../time/format.js'
+import {type Diagnosis} from './finding.js'
 
 interface NodeServices {
   readonly node: string

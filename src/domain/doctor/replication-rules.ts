@@ -1,7 +1,7 @@
 import {guestArgumentFor, type Guest} from '../guest.js'
 import type {ReplicationRun} from '../job/job.js'
-import {formatDuration} from '../time/duration.js'
 import {homelab} from '../text/advice.js'
+import {formatDuration} from '../time/duration.js'
 import {type Diagnosis} from './finding.js'
 
 /** Guests whose copy on another node is out of date. */

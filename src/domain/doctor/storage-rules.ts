@@ -1,10 +1,10 @@
 import {stallReason} from '../cluster/stalled.js'
+import {compact} from '../compact.js'
 import type {NodeStorage} from '../storage/storage.js'
+import {homelab} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {formatSize} from '../text/size.js'
-import {homelab} from '../text/advice.js'
 import {type Diagnosis} from './finding.js'
-import {compact} from '../compact.js'
 
 /** A volume as a storage lists it. */
 interface ListedVolume {

@@ -1,6 +1,6 @@
-import {type Diagnosis} from './finding.js'
 import {homelab, prose} from '../text/advice.js'
 import {formatTimeWithZone} from '../time/format.js'
+import {type Diagnosis} from './finding.js'
 
 const WARNING_MS = 14 * 24 * 3600 * 1000
 

@@ -1,5 +1,5 @@
-import {formatPropertyString} from '../text/property-string.js'
 import type {FilteredList} from '../access/filtered-lists.js'
+import {formatPropertyString} from '../text/property-string.js'
 
 /**
  * How a value is represented in the API and shown to users. `inverse`: a flag with the opposite meaning in the API. `texts`:

@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
-import {parseChecksum, type Checksum} from './image.js'
-import {fail, type Failure} from '../failure.js'
 import {compact} from '../compact.js'
+import {fail, type Failure} from '../failure.js'
+import {parseChecksum, type Checksum} from './image.js'
 
 interface Line {
   readonly algorithm?: string

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
+import type {FailureDetails} from '../failure-details.js'
 import {fail, type Failure} from '../failure.js'
 import {prose, runOn, type Prose} from '../text/advice.js'
-import type {FailureDetails} from '../failure-details.js'
 
 /** Content types of files: images to import, ISO images, container templates. */
 export type FileContent = 'import' | 'iso' | 'vztmpl'

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
-import {homelab, prose} from '../text/advice.js'
 import {fail, type Failure} from '../failure.js'
+import {homelab, prose} from '../text/advice.js'
 import {normalFileName} from './file.js'
 import {withSource} from './source-name.js'
 

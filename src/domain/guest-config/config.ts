@@ -1,16 +1,16 @@
-import {withoutOrigin} from './origin.js'
 import {err, ok, type Result} from 'neverthrow'
-import {decodeSshKeys, encodeSshKeys} from './cloud-init.js'
-import {configKind, isDiskKey, isSecretKey} from './keys.js'
+import {defined} from '../defined.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {parseTags, type GuestType} from '../guest.js'
+import {MASK, maskOption} from '../text/mask.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 import {parseSize} from '../text/size.js'
-import {MASK, maskOption} from '../text/mask.js'
+import {decodeSshKeys, encodeSshKeys} from './cloud-init.js'
+import {configKind, isDiskKey, isSecretKey} from './keys.js'
+import {withoutOrigin} from './origin.js'
 import {isServerKey} from './server-keys.js'
 import {differingVariables, splitVariables} from './variables.js'
-import {defined} from '../defined.js'
 
 export type ConfigValue = boolean | number | string
 /** A configuration in readable form: flags as booleans, numbers as numbers, SSH keys in plain text. */

@@ -1,9 +1,9 @@
 import {ok, type Result} from 'neverthrow'
+import type {FailureDetails} from '../failure-details.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {topicOf, guestNoun, type GuestType} from '../guest.js'
-import {closest} from '../text/suggest.js'
 import {homelab, prose} from '../text/advice.js'
-import type {FailureDetails} from '../failure-details.js'
+import {closest} from '../text/suggest.js'
 
 /** Type of a value (docs/proxmox/api.md, "Values in answers"). */
 type ConfigKind = 'boolean' | 'number' | 'text'

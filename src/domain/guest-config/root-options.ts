@@ -1,8 +1,8 @@
-import type {GuestOptions} from './options.js'
+import type {GuestType} from '../guest.js'
 import {parsePropertyString} from '../text/property-string.js'
 import {Secret} from '../text/secret.js'
-import type {GuestType} from '../guest.js'
 import {isDiskKey} from './keys.js'
+import type {GuestOptions} from './options.js'
 
 /** Options of a VM that no privilege allows: only root@pam may set them (docs/proxmox/api.md, "Only root@pam"). */
 const NO_PRIVILEGE =

@@ -1,5 +1,5 @@
-import {defined} from '../defined.js'
 import {ok, type Result} from 'neverthrow'
+import {defined} from '../defined.js'
 import {fail, type Failure} from '../failure.js'
 import {parsePropertyString} from '../text/property-string.js'
 

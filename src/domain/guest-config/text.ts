@@ -1,8 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
-import {isSecretKey} from './keys.js'
 import {fail, failure, type Failure} from '../failure.js'
-import {plainValue, shownValue, type ConfigValues} from './config.js'
 import {oneLine} from '../text/lines.js'
+import {plainValue, shownValue, type ConfigValues} from './config.js'
+import {isSecretKey} from './keys.js'
 import {isServerKey} from './server-keys.js'
 
 const INDENT = '  '

@@ -1,3 +1,4 @@
+import type {GuestType} from '../guest.js'
 import {
   contains,
   isLinkLocal,
@@ -9,7 +10,6 @@ import {
   type Cidr,
   type IpFamily,
 } from '../text/ip-address.js'
-import type {GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {parsePropertyString} from '../text/property-string.js'
 

@@ -1,5 +1,5 @@
-import type {AgentReplies} from '../shell/agent-answers.js'
 import type {Guest} from '../guest.js'
+import type {AgentReplies} from '../shell/agent-answers.js'
 
 /** The use of a file system inside a guest. The guest chooses the mount point, so it is untrusted text. */
 export interface FileSystemUse {

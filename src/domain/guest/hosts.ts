@@ -1,9 +1,8 @@
 import {compact} from '../compact.js'
 import {defined} from '../defined.js'
-import {checkGuestName} from './name.js'
-
 import type {Guest, GuestStatus, GuestType} from '../guest.js'
 import type {AddressSource, GuestAddress} from './address.js'
+import {checkGuestName} from './name.js'
 
 /**
  * A guest as Ansible and OpenSSH see it. Every text consists of letters, digits and `_.+-/@:`, so none can be a Jinja template,

@@ -1,10 +1,9 @@
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
-import type {CurrentGuestStatus} from './current-status.js'
-import {closest} from '../text/suggest.js'
 import type {Prose} from '../text/advice.js'
+import {closest} from '../text/suggest.js'
+import type {CurrentGuestStatus} from './current-status.js'
 
 /** A condition to wait for. `text` is what the user wrote. */
 export type WaitCondition = {readonly text: string} & (

@@ -1,8 +1,8 @@
 import {dictionary} from '../dictionary.js'
+import {homelab, mapText, prose, type Prose} from '../text/advice.js'
 import {isWindows, type PlannedDevices} from './devices.js'
 import type {ImporterWarning, SourceVm} from './metadata.js'
 import type {ImportSource} from './source.js'
-import {homelab, mapText, prose, type Prose} from '../text/advice.js'
 
 /** What each warning of the importer means, and what to do about it. */
 const EXPLANATIONS = dictionary<(key: string, value: string) => Prose>({

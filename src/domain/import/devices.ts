@@ -1,13 +1,13 @@
 import {ok, Result} from 'neverthrow'
+import {compact} from '../compact.js'
 import {DEFAULT_CPU, DEFAULT_SCSI_CONTROLLER} from '../create/vm-hardware.js'
 import {defined} from '../defined.js'
 import {BUS_SLOTS, diskValue} from '../device/disk-spec.js'
 import {netValue, parseNetSpec, type NetSpec} from '../device/net-spec.js'
+import type {FailureDetails} from '../failure-details.js'
 import {fail, type Failure} from '../failure.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {SourceDisk, SourceNic, SourceVm} from './metadata.js'
-import type {FailureDetails} from '../failure-details.js'
-import {compact} from '../compact.js'
 
 /** The user's choices for the devices of a source, by their slots there. */
 export interface DeviceChoices {

@@ -3,8 +3,8 @@ import {OS_TYPES, SCSI_CONTROLLERS} from '../create/vm-hardware.js'
 import {BUS_SLOTS} from '../device/disk-spec.js'
 import {isNicAddress, NIC_MODELS} from '../device/net-spec.js'
 import {fail, failure, type Failure} from '../failure.js'
-import {naturalOrder} from '../text/natural-order.js'
 import {homelab, prose} from '../text/advice.js'
+import {naturalOrder} from '../text/natural-order.js'
 import type {ImportSource} from './source.js'
 
 export interface ImporterWarning {

@@ -1,8 +1,8 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {homelab, prose} from '../text/advice.js'
 import {shellWord} from '../text/shell-words.js'
 import {didYouMean} from '../text/suggest.js'
-import {homelab, prose} from '../text/advice.js'
 
 /** A VM that Proxmox VE can import: one on an ESXi host, or an OVA or OVF file on a storage. */
 export interface ImportSource {

@@ -2,12 +2,12 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import type {StorageNeed} from '../placement/new-guest.js'
 import {storageOrDefault, type StorageChoice} from '../storage/choose.js'
+import {allowsContent} from '../storage/content.js'
 import {enableContentHint} from '../storage/enable-content.js'
 import type {NodeStorage} from '../storage/storage.js'
 import type {PlannedDevices} from './devices.js'
 import type {SourceVm} from './metadata.js'
 import type {ImportSource} from './source.js'
-import {allowsContent} from '../storage/content.js'
 
 /** An import whose target node has not been chosen yet. */
 export interface PlannedImport {

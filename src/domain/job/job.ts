@@ -1,7 +1,7 @@
-import {dictionary} from '../dictionary.js'
-import {defined} from '../defined.js'
-import type {Guest} from '../guest.js'
 import {formatRetention, type Retention} from '../backup/retention.js'
+import {defined} from '../defined.js'
+import {dictionary} from '../dictionary.js'
+import type {Guest} from '../guest.js'
 import {listItems} from '../text/lines.js'
 
 export const BACKUP_MODES = ['snapshot', 'suspend', 'stop'] as const

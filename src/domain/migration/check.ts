@@ -1,8 +1,8 @@
 import type {ClusterResources} from '../cluster/resources.js'
 import {guestLabel} from '../guest.js'
-import type {PlacementPolicy} from '../placement/reach.js'
 import {ClusterCapacity, memoryShortage} from '../placement/capacity.js'
 import type {PlacementFacts} from '../placement/facts.js'
+import type {PlacementPolicy} from '../placement/reach.js'
 
 interface KnownMove {
   readonly vmid: number

@@ -1,7 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
-import {openSteps, type DrainStep, type MoveStep} from './journal.js'
-import type {PlacementPolicy} from '../placement/reach.js'
 import {guestLabel, guestRef, type GuestRef} from '../guest.js'
+import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
+import type {PlacementPolicy} from '../placement/reach.js'
+import {planObstacles} from './check.js'
+import {openSteps, type DrainStep, type MoveStep} from './journal.js'
 import {
   planMoves,
   type BlockedGuest,
@@ -10,8 +12,6 @@ import {
   type PlannedMove,
   type StayingGuest,
 } from './plan.js'
-import {planObstacles} from './check.js'
-import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 
 /** The part of a planned move that is saved. */
 type DrainMove = GuestRef &

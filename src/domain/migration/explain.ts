@@ -1,9 +1,9 @@
-import type {PlacementPolicy} from '../placement/reach.js'
-import {ClusterCapacity} from '../placement/capacity.js'
-import {groupOf} from './groups.js'
 import {nodeObstacle} from '../node/node.js'
-import {bestFirst, type NodeCandidate, type Placement, type Rejection} from '../placement/placement.js'
+import {ClusterCapacity} from '../placement/capacity.js'
 import type {PlacementFacts, PlacementGuest} from '../placement/facts.js'
+import {bestFirst, type NodeCandidate, type Placement, type Rejection} from '../placement/placement.js'
+import type {PlacementPolicy} from '../placement/reach.js'
+import {groupOf} from './groups.js'
 
 /**
  * Where an existing guest could run: all nodes with their scores, or the reason why they are excluded. The present node is a

@@ -1,11 +1,11 @@
 import {guestLabel, guestRef, type GuestRef} from '../guest.js'
-import {copiedDisks, type CopiedDisk, type PlacementPolicy} from '../placement/reach.js'
-import {assignUnits} from './assignment.js'
 import {ClusterCapacity, type MoveUnit} from '../placement/capacity.js'
-import {groupOf} from './groups.js'
 import {runningMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 import type {Rejection} from '../placement/placement.js'
+import {copiedDisks, type CopiedDisk, type PlacementPolicy} from '../placement/reach.js'
 import type {ScorePart} from '../placement/score.js'
+import {assignUnits} from './assignment.js'
+import {groupOf} from './groups.js'
 
 /** VMs are migrated online, running containers are restarted. */
 export type MoveMode = 'offline' | 'online' | 'restart'

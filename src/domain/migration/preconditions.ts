@@ -1,8 +1,8 @@
+import {compact} from '../compact.js'
 import {isCloudInitVolume} from '../device/disks.js'
 import type {Guest, GuestType} from '../guest.js'
-import type {MoveMode} from './plan.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
-import {compact} from '../compact.js'
+import type {MoveMode} from './plan.js'
 
 /** Preconditions as Proxmox VE reports them. */
 export interface MigrationCheck {

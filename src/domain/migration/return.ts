@@ -1,5 +1,10 @@
 import {compact} from '../compact.js'
+import {guestLabel, guestRef, type GuestRef} from '../guest.js'
+import {nodeObstacle} from '../node/node.js'
 import {ClusterCapacity} from '../placement/capacity.js'
+import {startMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
+import {haObstacle, unknownRuleOf} from '../placement/ha-rules.js'
+import {PlaceIndex, type PlacementPolicy} from '../placement/reach.js'
 import {groupOf} from './groups.js'
 import {
   blockedGuest,
@@ -11,11 +16,6 @@ import {
   type PlannedMove,
 } from './plan.js'
 import {sequenceMoves, type Arrival} from './sequence.js'
-import {PlaceIndex, type PlacementPolicy} from '../placement/reach.js'
-import {nodeObstacle} from '../node/node.js'
-import {guestLabel, guestRef, type GuestRef} from '../guest.js'
-import {startMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
-import {haObstacle, unknownRuleOf} from '../placement/ha-rules.js'
 
 /** The original node of a guest, from the journal of a drain. */
 export interface GuestOrigin {

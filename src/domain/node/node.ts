@@ -1,5 +1,5 @@
-import type {Usage} from '../guest.js'
 import {failure, type Failure} from '../failure.js'
+import type {Usage} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {closest} from '../text/suggest.js'
 

@@ -1,10 +1,10 @@
 import {guestLabel} from '../guest.js'
-import {migrationBlocker, copiedDisks, PlaceIndex, reachObstacle, type PlacementPolicy} from './reach.js'
-import {haPreference} from './ha-rules.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
-import {freeShare, findSimilarGuests, calculateScore, type Score} from './score.js'
 import {formatSize} from '../text/size.js'
+import {runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
+import {haPreference} from './ha-rules.js'
+import {migrationBlocker, copiedDisks, PlaceIndex, reachObstacle, type PlacementPolicy} from './reach.js'
+import {freeShare, findSimilarGuests, calculateScore, type Score} from './score.js'
 
 /** Guests that move together: those that positive resource affinities tie to each other, or a single guest. */
 export interface MoveUnit {

@@ -1,8 +1,8 @@
 import type {Guest, GuestType} from '../guest.js'
-import type {HaRules} from './ha-rules.js'
 import type {ClusterNode} from '../node/node.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {MIB} from '../units.js'
+import type {HaRules} from './ha-rules.js'
 
 /**
  * Snapshot of everything that decides where guests can run. Values that could not be read are absent. Missing bridges

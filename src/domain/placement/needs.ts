@@ -1,9 +1,8 @@
+import type {DiskSpec} from '../device/disk-spec.js'
 import {readDisk, storageOf} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
-import {parsePropertyString} from '../text/property-string.js'
-
-import type {DiskSpec} from '../device/disk-spec.js'
 import type {GuestType} from '../guest.js'
+import {parsePropertyString} from '../text/property-string.js'
 import type {DeviceNeed, DiskNeed, GuestNeeds} from './facts.js'
 import type {VolumeSpaceNeed, StorageNeed} from './new-guest.js'
 

@@ -1,8 +1,8 @@
 import type {ClusterResources} from '../cluster/resources.js'
-import {rankNodes, type NodeCandidate, type NodeRequirements, type Placement} from './placement.js'
+import {allowsContent} from '../storage/content.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {GIB} from '../units.js'
-import {allowsContent} from '../storage/content.js'
+import {rankNodes, type NodeCandidate, type NodeRequirements, type Placement} from './placement.js'
 
 /** New volumes on a storage. `bytes` is absent if their size is unknown, or if no volume is created. */
 export interface VolumeSpaceNeed {

@@ -2,13 +2,13 @@ import type {ClusterResources} from '../cluster/resources.js'
 import {defined} from '../defined.js'
 import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest, GuestType} from '../guest.js'
-import {PLACEMENT_POLICY} from './reach.js'
-import {NO_HA_RULES} from './ha-rules.js'
+import {freeVmid, type VmidSpan} from '../guest/vmid.js'
+import {holdsDisksOf} from '../storage/storage.js'
 import {ClusterCapacity} from './capacity.js'
 import type {PlacementGuest} from './facts.js'
+import {NO_HA_RULES} from './ha-rules.js'
+import {PLACEMENT_POLICY} from './reach.js'
 import {findSimilarGuests, nameGroup, type ScorePart} from './score.js'
-import {holdsDisksOf} from '../storage/storage.js'
-import {freeVmid, type VmidSpan} from '../guest/vmid.js'
 
 /** Requirements of a new clone. */
 export interface CloneRequirements extends NodeRequirements {

@@ -1,5 +1,6 @@
-import {haObstacle} from './ha-rules.js'
 import {nodeObstacle} from '../node/node.js'
+import {allowsContent} from '../storage/content.js'
+import type {NodeStorage} from '../storage/storage.js'
 import {
   mappingId,
   takesMemory,
@@ -8,8 +9,7 @@ import {
   type PlacementGuest,
   type PlacementNode,
 } from './facts.js'
-import type {NodeStorage} from '../storage/storage.js'
-import {allowsContent} from '../storage/content.js'
+import {haObstacle} from './ha-rules.js'
 
 /** How guests may be moved, and how full nodes may get. */
 export interface PlacementPolicy {

@@ -1,6 +1,6 @@
 import {defined} from '../defined.js'
-import {difference, shownValue} from '../guest-config/config.js'
 import {dictionary} from '../dictionary.js'
+import {difference, shownValue} from '../guest-config/config.js'
 import {toDocument, type Format} from './format.js'
 import {hideInUrl} from './masks.js'
 import {isDocument, type Difference, type Document, type FileValue} from './resource.js'

@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-
 import {dictionary, type Dictionary} from '../dictionary.js'
 import type {EntryField, EntryKind} from '../entry/kind.js'
 import type {Document, FileValue} from './resource.js'

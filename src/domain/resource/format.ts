@@ -1,11 +1,10 @@
 import * as z from 'zod/mini'
-
 import {dictionary, type Dictionary} from '../dictionary.js'
 import {memoize} from '../memoize.js'
+import type {Prose} from '../text/advice.js'
 import {FLAG, isOn, plainValue, textWhere, type Field} from './fields.js'
 import {isDocument, type Desired, type Document, type FileValue, type SecretReference} from './resource.js'
 import {applyPatch, type Patch, type Settings, type Value} from './settings.js'
-import type {Prose} from '../text/advice.js'
 
 /** A mistake in a document. */
 export interface Mistake {

@@ -1,8 +1,8 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../failure.js'
 import type {GuestType} from '../guest.js'
-import {RESTORE_TASKS} from './test-guest.js'
 import type {TaskSummary} from '../task/task.js'
+import {RESTORE_TASKS} from './test-guest.js'
 
 /** The restore request follows its claim at once. This allows for retries, and for nodes whose clocks differ. */
 const REQUEST_WINDOW_MS = 5 * 60_000

@@ -1,13 +1,13 @@
 import {parseBackupVolume} from '../backup/backup.js'
 import {asSavedValues} from '../backup/root-settings.js'
+import {compact} from '../compact.js'
 import {readDisk} from '../device/disks.js'
-import type {GuestType} from '../guest.js'
-import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
 import {configKind} from '../guest-config/keys.js'
 import {isServerKey} from '../guest-config/server-keys.js'
-import {isoDrives} from './adapt.js'
+import type {GuestType} from '../guest.js'
 import {HARMLESS_RAW_KEYS, isRiskyRawKey} from '../raw-lxc-keys.js'
-import {compact} from '../compact.js'
+import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {isoDrives} from './adapt.js'
 
 type Config = Readonly<Record<string, unknown>>
 

@@ -1,9 +1,9 @@
 import type {Backup} from '../backup/backup.js'
+import {compact} from '../compact.js'
 import {failure, type Failure} from '../failure.js'
 import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
 import {formatTimeWithZone} from '../time/format.js'
-import {compact} from '../compact.js'
 
 /** A cautious restore speed: half of a gigabit link. */
 const RESTORE_KIB_PER_SECOND = 50 * 1024

@@ -1,5 +1,5 @@
-import {trimmedLines} from '../text/lines.js'
 import {compact} from '../compact.js'
+import {trimmedLines} from '../text/lines.js'
 
 /** Ends systemd's wait for a network, which otherwise holds back the services of a test guest for two minutes. */
 export const SKIP_NETWORK_WAIT = "systemctl stop --no-block '*-wait-online.service'"

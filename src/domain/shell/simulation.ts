@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 import {failure, type Failure} from '../failure.js'
-import {isLoopback, parseIp} from '../text/ip-address.js'
 import {homelab, prose} from '../text/advice.js'
+import {isLoopback, parseIp} from '../text/ip-address.js'
 
 /** Maximum size of the input of a simulated command, in bytes. Its encoded form must fit into one API request. */
 export const MAX_SIMULATED_INPUT = 256 * 1024

@@ -1,6 +1,6 @@
 import {defined} from '../defined.js'
-import {shellLine} from '../text/shell-words.js'
 import {prose, runOn, type Prose} from '../text/advice.js'
+import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
 

@@ -1,8 +1,8 @@
-import {failure, type Failure} from '../failure.js'
-import {homelab, prose, type Advice} from '../text/advice.js'
 import {disksOf, type GuestDisk} from '../device/disks.js'
-import {lockMeaning} from '../task/locks.js'
+import {failure, type Failure} from '../failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../guest.js'
+import {lockMeaning} from '../task/locks.js'
+import {homelab, prose, type Advice} from '../text/advice.js'
 import {listAncestors, type Snapshot, type SnapshotSet} from './snapshot.js'
 
 /** The properties of a storage that decide about snapshots. */

@@ -1,11 +1,11 @@
 import {ok, type Result} from 'neverthrow'
+import type {FailureDetails} from '../failure-details.js'
 import {fail, type Failure} from '../failure.js'
 import {guestLabel, guestNoun, type Guest, type GuestType} from '../guest.js'
+import {homelab, prose} from '../text/advice.js'
+import {naturalOrder} from '../text/natural-order.js'
 import {closest} from '../text/suggest.js'
 import type {ZonedTime} from '../time/zone.js'
-import {naturalOrder} from '../text/natural-order.js'
-import {homelab, prose} from '../text/advice.js'
-import type {FailureDetails} from '../failure-details.js'
 
 /** A snapshot of a guest. */
 export interface Snapshot {

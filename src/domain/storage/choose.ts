@@ -1,9 +1,9 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
 import {guestNoun, type GuestType} from '../guest.js'
+import {homelab, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {didYouMean} from '../text/suggest.js'
-import {homelab, prose} from '../text/advice.js'
 import {holdsDisksOf, type NodeStorage} from './storage.js'
 
 /** A storage that was chosen for the user. */

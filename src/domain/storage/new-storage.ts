@@ -1,12 +1,12 @@
 import {err, ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
-import {normalizeFingerprint} from '../text/fingerprint.js'
 import {fail, failure, type Failure} from '../failure.js'
+import {normalizeFingerprint} from '../text/fingerprint.js'
 import {listItems} from '../text/lines.js'
-import type {StorageDefinition} from './definition.js'
-import {BOOLEAN_OPTIONS, CONTENT_TYPES, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
 import {closest} from '../text/suggest.js'
 import {broadContentType} from './content.js'
+import type {StorageDefinition} from './definition.js'
+import {BOOLEAN_OPTIONS, CONTENT_TYPES, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
 
 /** Options by the names of the API; lists are written with commas. */
 export type StorageValues = Readonly<Record<string, boolean | number | string>>

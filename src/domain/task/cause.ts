@@ -1,8 +1,8 @@
 import {dictionary} from '../dictionary.js'
-import {lockMeaning} from './locks.js'
-import {homelab, type Advice, type Prose} from '../text/advice.js'
-import {topicOf, type GuestType} from '../guest.js'
 import type {FailureDetails} from '../failure-details.js'
+import {topicOf, type GuestType} from '../guest.js'
+import {homelab, type Advice, type Prose} from '../text/advice.js'
+import {lockMeaning} from './locks.js'
 
 interface CauseFacts {
   readonly reason: string

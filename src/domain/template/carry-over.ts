@@ -1,12 +1,11 @@
 import {ok, type Result} from 'neverthrow'
 import {bootDisk, readDisk} from '../device/disks.js'
-import {isDiskKey} from '../guest-config/keys.js'
 import {fail, type Failure} from '../failure.js'
-import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
-import {homelab, prose} from '../text/advice.js'
-import {isGenerated} from '../guest-config/server-keys.js'
-
+import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
+import {isGenerated} from '../guest-config/server-keys.js'
+import {homelab, prose} from '../text/advice.js'
+import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
 
 type Config = Readonly<Record<string, unknown>>
 

@@ -1,10 +1,10 @@
 import {ok, type Result} from 'neverthrow'
-import {dictionary} from '../dictionary.js'
-import type {Checksum} from '../file/image.js'
-import {fail, type Failure} from '../failure.js'
-import {closest} from '../text/suggest.js'
-import {homelab, prose, type Prose} from '../text/advice.js'
 import {defined} from '../defined.js'
+import {dictionary} from '../dictionary.js'
+import {fail, type Failure} from '../failure.js'
+import type {Checksum} from '../file/image.js'
+import {homelab, prose, type Prose} from '../text/advice.js'
+import {closest} from '../text/suggest.js'
 
 /** Where the checksum of an image comes from. */
 type PublishedChecksum =

@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 

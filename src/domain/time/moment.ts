@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
-import {parseDuration} from './duration.js'
 import {fail, type Failure} from '../failure.js'
+import {parseDuration} from './duration.js'
 import {formatTime} from './format.js'
 
 /** A moment relative to now, or a date. */

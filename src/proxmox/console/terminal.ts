@@ -1,5 +1,5 @@
-import type {Secret} from '../../domain/text/secret.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
+import type {Secret} from '../../domain/text/secret.js'
 import type {Channel} from './web-socket.js'
 
 /** Address of a terminal that `termproxy` has started. */

@@ -1,7 +1,7 @@
 /** A VNC client that reads one picture and sends no input. The protocol is RFB 3.8 (RFC 6143). */
+
 import {PassThrough} from 'node:stream'
 import {ResultAsync, type Result} from 'neverthrow'
-
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {ByteReader} from '../../domain/shell/byte-reader.js'
 import type {Bitmap} from '../../domain/shell/png.js'

@@ -1,6 +1,5 @@
-import {WebSocket, type RawData} from 'ws'
 import type {TLSSocket} from 'node:tls'
-
+import {WebSocket, type RawData} from 'ws'
 import type {TerminalEnd} from '../../domain/shell/terminal.js'
 import type {DialRequest} from '../dialer.js'
 import type {ExchangeProblem, HttpReply} from '../http.js'

@@ -1,6 +1,5 @@
 import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'

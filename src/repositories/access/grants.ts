@@ -1,10 +1,9 @@
 import type {ResultAsync} from 'neverthrow'
-
 import type {Grant, Role, SubjectType} from '../../domain/access/grant.js'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {asFlag, asNumber, asText, requestChange, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
-import {compact} from '../../domain/compact.js'
 
 /** The access control list: `/access/acl`. */
 export class GrantRepository extends Repository {

@@ -1,7 +1,13 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import type {CephHealth, ClusterLogEntry, HaStatus} from '../../domain/cluster/health.js'
+import type {ClusterMember, ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
+import type {ClusterNode, NodeStatus} from '../../domain/node/node.js'
+import type {NodeStorage} from '../../domain/storage/storage.js'
 import {isVmidForbidden, isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
 import {
@@ -16,13 +22,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-
-import type {CephHealth, ClusterLogEntry, HaStatus} from '../../domain/cluster/health.js'
-import type {ClusterMember, ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
-import type {Failure} from '../../domain/failure.js'
-import type {Guest} from '../../domain/guest.js'
-import type {ClusterNode, NodeStatus} from '../../domain/node/node.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
 
 const nextId = z.union([z.string(), z.number()])
 

@@ -1,4 +1,5 @@
 import {ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
@@ -11,7 +12,6 @@ import {
 } from '../../domain/placement/ha-rules.js'
 import {asFlag, asText, requestChange, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
-import {compact} from '../../domain/compact.js'
 
 /** A guest that HA manages. */
 export interface HaMember {

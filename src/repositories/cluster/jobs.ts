@@ -1,6 +1,10 @@
+import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-import {defined} from '../../domain/defined.js'
 import {parseRetention} from '../../domain/backup/retention.js'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {GuestType} from '../../domain/guest.js'
 import {
   BACKUP_MODES,
   type BackupJob,
@@ -23,11 +27,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import type {GuestType} from '../../domain/guest.js'
-import {compact} from '../../domain/compact.js'
 
 /** A guest that a backup job includes, and its disks. */
 export interface IncludedGuest {

@@ -1,9 +1,9 @@
 import type {ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {asFlag, asText, requestRows} from '../reply.js'
 import {Repository} from '../repository.js'
-import {compact} from '../../domain/compact.js'
 
 /** A device or directory that guests use by one name on several nodes. */
 export interface ResourceMapping {

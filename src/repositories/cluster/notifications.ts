@@ -1,10 +1,10 @@
 import {err, ok, ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {isRealAddress, type Matcher, type NotificationSetup} from '../../domain/job/notifications.js'
 import {GrantRepository} from '../access/grants.js'
 import {asFlag, asText, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
-import {compact} from '../../domain/compact.js'
 
 /** The routing of notifications: `/cluster/notifications`. */
 export class NotificationRepository extends Repository {

@@ -1,5 +1,6 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
@@ -14,7 +15,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-import {compact} from '../../domain/compact.js'
 
 export interface Pool {
   /** Name with the parent pools: `lab/inner`. */

@@ -1,8 +1,8 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import {asFlag, asNumber, asText, type Fields} from '../reply.js'
-import {compact} from '../../domain/compact.js'
 
 type Readers = {readonly [Question in AgentQuery]: (result: unknown) => AgentReplies[Question]}
 

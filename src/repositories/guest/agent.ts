@@ -1,14 +1,14 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
+import type {GuestInterface} from '../../domain/guest/address.js'
+import type {AgentReplies, AgentCommand, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {bytesOf} from '../../domain/text/bytes.js'
 import {failureFromAgent} from '../failure-from-request.js'
 import {asFlag, asNumber, asText, record, records, requestAndParse, requestRecord, type Fields} from '../reply.js'
 import {READERS, rowsOf, trimmedPaths} from './agent-answer.js'
-import type {Failure} from '../../domain/failure.js'
-import type {GuestInterface} from '../../domain/guest/address.js'
-import type {AgentReplies, AgentCommand, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 
 /** State of a command in a guest; `stdout` and `stderr` are set when it has ended. */

@@ -1,5 +1,9 @@
-import {defined} from '../../domain/defined.js'
+import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
+import type {GuestSettings} from '../../domain/guest-config/pending.js'
 import {guestLabel} from '../../domain/guest.js'
 import {
   asNumber,
@@ -13,10 +17,6 @@ import {
 } from '../reply.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 import {revealed} from './guests.js'
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {GuestSettings} from '../../domain/guest-config/pending.js'
 
 /** One key of `GET …/pending`; values as Proxmox VE writes them. */
 export interface PendingField {

@@ -1,15 +1,15 @@
 import {okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
-import {Secret} from '../../domain/text/secret.js'
 import type {Bitmap} from '../../domain/shell/png.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {Secret} from '../../domain/text/secret.js'
 import type {TerminalAddress, TerminalOptions} from '../../proxmox/console/terminal.js'
 import {failureFromRequest} from '../failure-from-request.js'
-import type {GuestRef} from './guest-api.js'
 import {asNumber, asText, requestRecord} from '../reply.js'
 import {Repository} from '../repository.js'
+import type {GuestRef} from './guest-api.js'
 
 /** A console on the server, which waits ten seconds for a client. */
 export interface WaitingConsole {

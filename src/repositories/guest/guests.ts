@@ -1,5 +1,10 @@
+import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {guestLabel, guestNoun, parseTags, type Guest, type GuestStatus, type GuestType} from '../../domain/guest.js'
+import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
+import {prose, runOn} from '../../domain/text/advice.js'
 import {Secret} from '../../domain/text/secret.js'
 import {isNotStarted} from '../failure.js'
 import {
@@ -12,13 +17,8 @@ import {
   requestTask,
   type Fields,
 } from '../reply.js'
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {Repository} from '../repository.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
-import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
-import {prose, runOn} from '../../domain/text/advice.js'
 import {parseGuestStatus, pointFrom} from './status.js'
 
 export interface ShutdownOptions {

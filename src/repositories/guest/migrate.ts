@@ -3,8 +3,8 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import type {LocalDisk, MigrationCheck, MoveRequest} from '../../domain/migration/preconditions.js'
-import {GuestApi, type GuestRef} from './guest-api.js'
 import {asFlag, asNumber, asText, requestRecord, requestTask, type Fields} from '../reply.js'
+import {GuestApi, type GuestRef} from './guest-api.js'
 
 /** Moving guests between nodes: `/nodes/{node}/qemu|lxc/{vmid}/migrate`. */
 export class MigrateRepository extends GuestApi {

@@ -1,8 +1,7 @@
-import {MASK} from '../../domain/text/mask.js'
-import {Secret} from '../../domain/text/secret.js'
-
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {GuestType} from '../../domain/guest.js'
+import {MASK} from '../../domain/text/mask.js'
+import {Secret} from '../../domain/text/secret.js'
 import {explainProblem, schemaObjections} from '../parameter-errors.js'
 
 /** Options that will be sent. */

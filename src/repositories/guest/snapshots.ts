@@ -3,8 +3,8 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {CURRENT, oldestFirst, readDescription, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
-import {GuestApi, type GuestRef} from './guest-api.js'
 import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask, type Fields} from '../reply.js'
+import {GuestApi, type GuestRef} from './guest-api.js'
 
 export interface NewSnapshot {
   readonly name: string

@@ -1,13 +1,12 @@
-import * as z from 'zod/mini'
-import {defined} from '../../domain/defined.js'
-import {asNumber, asText, record, records, requestAndParse, type Fields} from '../reply.js'
-import {VolumeApi} from '../storage/volume-api.js'
-
 import type {ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ImportMetadata} from '../../domain/import/metadata.js'
 import type {ImportSource} from '../../domain/import/source.js'
-import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {asNumber, asText, record, records, requestAndParse, type Fields} from '../reply.js'
+import {VolumeApi} from '../storage/volume-api.js'
 
 const metadataReply = z.object({
   'create-args': record,

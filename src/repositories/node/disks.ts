@@ -1,10 +1,10 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {asFlag, asNumber, asText, records, requestRecord, requestRows, type Fields} from '../reply.js'
-import {Repository} from '../repository.js'
 import type {Failure} from '../../domain/failure.js'
 import type {DiskCondition, PhysicalDisk, StoragePool, ZfsErrors} from '../../domain/node/physical-disk.js'
+import {asFlag, asNumber, asText, records, requestRecord, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** Physical disks of a node, and the pools on them: `/nodes/{node}/disks/…`. */
 export class PhysicalDiskRepository extends Repository {

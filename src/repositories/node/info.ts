@@ -1,5 +1,17 @@
+import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {HistorySpan} from '../../domain/guest/current-status.js'
+import type {
+  NodeCertificate,
+  NodeService,
+  NodeUpdate,
+  NodeUsagePoint,
+  PackageSource,
+  Subscription,
+} from '../../domain/node/info.js'
+import type {PackageSources} from '../../domain/node/package-sources.js'
 import {
   asFlag,
   asNumber,
@@ -14,18 +26,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import type {HistorySpan} from '../../domain/guest/current-status.js'
-import type {
-  NodeCertificate,
-  NodeService,
-  NodeUpdate,
-  NodeUsagePoint,
-  PackageSource,
-  Subscription,
-} from '../../domain/node/info.js'
-import type {PackageSources} from '../../domain/node/package-sources.js'
 
 const sourceFiles = z.looseObject({
   files: z.array(z.looseObject({path: z.string(), repositories: records})),

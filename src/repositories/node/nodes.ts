@@ -1,6 +1,11 @@
+import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-import {defined} from '../../domain/defined.js'
 import {deviceVotes, type QuorumDevice} from '../../domain/cluster/votes.js'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
+import type {ClusterNode} from '../../domain/node/node.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import {
   asFlag,
@@ -13,11 +18,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
-import type {ClusterNode} from '../../domain/node/node.js'
-import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
-import {compact} from '../../domain/compact.js'
 
 /** Current usage and version of a node. */
 interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {

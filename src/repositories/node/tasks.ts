@@ -2,9 +2,10 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {vmidIn} from '../../domain/guest.js'
 import {parseOutcome, type TaskSummary} from '../../domain/task/task.js'
 import type {Upid} from '../../domain/task/upid.js'
-import {vmidIn} from '../../domain/guest.js'
+import {maskVariableLines} from '../../domain/text/mask.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {
   asNumber,
@@ -18,7 +19,6 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
-import {maskVariableLines} from '../../domain/text/mask.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 interface TaskStatus {

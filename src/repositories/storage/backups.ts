@@ -1,11 +1,12 @@
 import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-import {defined} from '../../domain/defined.js'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
+import type {RetentionMark} from '../../domain/backup/retention.js'
+import {hasUploadMark} from '../../domain/backup/upload-mark.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
-import type {RetentionMark} from '../../domain/backup/retention.js'
-import {VolumeApi} from './volume-api.js'
 import {
   asFlag,
   asGuestType,
@@ -19,8 +20,7 @@ import {
   requestTask,
   type Fields,
 } from '../reply.js'
-import {hasUploadMark} from '../../domain/backup/upload-mark.js'
-import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {VolumeApi} from './volume-api.js'
 
 /** The settings of a node's `vzdump.conf`, and the retention of the storage. */
 interface BackupDefaults {

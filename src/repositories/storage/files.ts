@@ -1,16 +1,15 @@
-import {defined} from '../../domain/defined.js'
-import {failureFromRequest} from '../failure-from-request.js'
-import {Repository} from '../repository.js'
-import {VolumeApi} from './volume-api.js'
-import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask} from '../reply.js'
-
 import type {ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {FileContent} from '../../domain/file/file.js'
 import type {Checksum} from '../../domain/file/image.js'
 import type {ByteSource} from '../../domain/text/bytes.js'
 import type {Connection} from '../../proxmox/connection.js'
-import {compact} from '../../domain/compact.js'
+import {failureFromRequest} from '../failure-from-request.js'
+import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask} from '../reply.js'
+import {Repository} from '../repository.js'
+import {VolumeApi} from './volume-api.js'
 
 export interface FileUpload {
   readonly node: string

@@ -1,13 +1,13 @@
-import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
-import {StorageRepository} from './storages.js'
-import {stalledFailure, VolumeApi} from './volume-api.js'
-import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
-import {allowsContent, broadContentType, hasGuestVolumes, narrowestContent} from '../../domain/storage/content.js'
 import {hasUploadMark} from '../../domain/backup/upload-mark.js'
 import {mayHang, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import {allowsContent, broadContentType, hasGuestVolumes, narrowestContent} from '../../domain/storage/content.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
+import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
+import {StorageRepository} from './storages.js'
+import {stalledFailure, VolumeApi} from './volume-api.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */

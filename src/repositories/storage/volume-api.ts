@@ -1,15 +1,14 @@
-import * as z from 'zod/mini'
-import {defined} from '../../domain/defined.js'
-import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
-import {Repository} from '../repository.js'
-
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
 import {mayHang, skippedStorage, stallReason, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {isUnanswered} from '../failure.js'
 import {NodeRepository} from '../node/nodes.js'
-import {StorageRepository} from './storages.js'
+import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 import {logWrite} from '../work-log.js'
+import {StorageRepository} from './storages.js'
 
 /** A node sends its status every ten seconds. */
 const MAX_STATUS_AGE_SECONDS = 20

@@ -1,6 +1,6 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
-
 import {backupGrants} from '../../domain/access/backup-privileges.js'
+import type {CommandLine} from '../../domain/access/command-line.js'
 import {
   byPath,
   grantsFor,
@@ -8,14 +8,13 @@ import {
   recordedUses,
   type PathPrivileges,
 } from '../../domain/access/command-privileges.js'
-import type {CommandLine} from '../../domain/access/command-line.js'
 import {creationGrants} from '../../domain/access/creation-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
 import {DEFAULT_SEED_STORAGE, seedGrants, usesSeed} from '../../domain/access/seed-privileges.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {findGuestsByName} from '../../domain/guest.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {Service} from '../service.js'

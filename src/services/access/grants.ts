@@ -1,10 +1,9 @@
 import {ok, okAsync, ResultAsync} from 'neverthrow'
-
 import type {Grant, Role} from '../../domain/access/grant.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {closest} from '../../domain/text/suggest.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'

@@ -1,8 +1,7 @@
 import {err, errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../domain/failure.js'
-import type {Secret} from '../../domain/text/secret.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {Secret} from '../../domain/text/secret.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {violatesTokenPolicy} from '../../repositories/failure.js'

@@ -1,5 +1,4 @@
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
-
 import {FILTERED_LISTS, type FilteredList} from '../../domain/access/filtered-lists.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {AccessRepository} from '../../repositories/access/access.js'

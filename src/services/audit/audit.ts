@@ -2,6 +2,7 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {AuditFacts} from '../../domain/audit/facts.js'
 import {auditReport, type AuditOptions, type AuditReport} from '../../domain/audit/report.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
@@ -12,7 +13,6 @@ import {ClusterFactsReader} from './cluster-facts.js'
 import {GuestFactsReader} from './guest-facts.js'
 import {AuditRequests} from './requests.js'
 import {storageServers} from './storage-servers.js'
-import {asReported} from '../../domain/cluster/stalled.js'
 
 const TIMEOUT_MS = 60_000
 /** Reading the current guests and storages takes several requests in a row. */

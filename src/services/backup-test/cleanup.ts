@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-import {isClaimedRestore, type Claim} from '../../domain/restore-test/claim.js'
 import type {Failure} from '../../domain/failure.js'
 import {parseTags, type Guest} from '../../domain/guest.js'
+import {isClaimedRestore, type Claim} from '../../domain/restore-test/claim.js'
 import {isCreationTask, testGuestTags, testRunOf} from '../../domain/restore-test/test-guest.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {uninterruptible, type WaitOptions} from '../operation/wait-options.js'

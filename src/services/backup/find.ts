@@ -1,4 +1,3 @@
-import type {VolumeFile} from '../../domain/file/file.js'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {seesBackups, type Permissions} from '../../domain/access/permissions.js'
 import {
@@ -12,23 +11,6 @@ import {
 } from '../../domain/backup/backup.js'
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {defined} from '../../domain/defined.js'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
-import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
-import {isNameUnknown, namelessHint} from '../../domain/guest/nameless.js'
-import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
-import {guestsOfJob} from '../../domain/job/job.js'
-import {nodeNotFound} from '../../domain/node/node.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
-import {AccessRepository} from '../../repositories/access/access.js'
-import {JobRepository} from '../../repositories/cluster/jobs.js'
-import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
-import {StorageRepository} from '../../repositories/storage/storages.js'
-import {fanOut} from '../operation/fan-out.js'
-import {within} from '../operation/within.js'
-import {Service} from '../service.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 import {
   skippedStorage,
   stallReason,
@@ -36,8 +18,26 @@ import {
   type StorageAccess,
   listingWarning,
 } from '../../domain/cluster/stalled.js'
-import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import type {VolumeFile} from '../../domain/file/file.js'
+import {groupBy} from '../../domain/group-by.js'
+import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
+import {isNameUnknown, namelessHint} from '../../domain/guest/nameless.js'
+import {guestsOfJob} from '../../domain/job/job.js'
+import {nodeNotFound} from '../../domain/node/node.js'
+import type {NodeStorage} from '../../domain/storage/storage.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import {AccessRepository} from '../../repositories/access/access.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
+import {fanOut} from '../operation/fan-out.js'
+import {within} from '../operation/within.js'
+import {Service} from '../service.js'
 
 const PARALLEL = 4
 

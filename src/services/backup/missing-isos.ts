@@ -1,12 +1,12 @@
 import {ok, type Result} from 'neverthrow'
 import {readDisk} from '../../domain/device/disks.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 import {fail, hasReason, type Failure} from '../../domain/failure.js'
 import {readFileVolume} from '../../domain/file/file.js'
 import {isoDrives} from '../../domain/restore-test/adapt.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import type {PlacedRestore} from './restore-request.js'
-import type {FailureReason} from '../../domain/failure-details.js'
 
 /** The failure reasons for a storage that a node does not have. Proxmox VE checks the login's privileges first. */
 const NO_STORAGE: readonly FailureReason[] = ['storage-disabled', 'storage-not-on-node', 'storage-unknown']

@@ -1,13 +1,13 @@
 import {ok, type Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {parseNics, configuredInterfaces} from '../../domain/guest/address.js'
-import {isLoopback, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {isLoopback, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {AddressService} from '../guest/addresses.js'
-import {compact} from '../../domain/compact.js'
 
 /**
  * Fails with `refused` if the login's host is a static or reported address of this running guest, as for a reverse

@@ -1,6 +1,4 @@
 import {err, ok, okAsync, type ResultAsync, safeTry, type Result} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {
   originalVmid,
   ownerLabel,
@@ -8,14 +6,8 @@ import {
   parseBackupVolume,
   type Backup,
 } from '../../domain/backup/backup.js'
-import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
-import {checkGuestName} from '../../domain/guest/name.js'
-import {startMemory} from '../../domain/placement/facts.js'
-import {missing} from '../../domain/placement/new-guest.js'
-import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
+import {settingNames} from '../../domain/backup/root-settings.js'
 import {
   disksWithoutData,
   hasHiddenSettings,
@@ -23,28 +15,36 @@ import {
   parseSavedConfig,
   type SavedConfig,
 } from '../../domain/backup/saved-config.js'
-import {settingNames} from '../../domain/backup/root-settings.js'
-import {unknownStorage} from '../../domain/storage/choose.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
+import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
+import {parseNics} from '../../domain/guest/address.js'
+import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
+import {checkGuestName} from '../../domain/guest/name.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
+import {startMemory} from '../../domain/placement/facts.js'
+import {missing} from '../../domain/placement/new-guest.js'
+import {unknownStorage} from '../../domain/storage/choose.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
-import {BackupInventoryService} from './find.js'
 import {bestNode} from '../create/placement.js'
+import {TakenCheck} from '../create/taken.js'
+import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
+import {Service} from '../service.js'
+import {BackupInventoryService} from './find.js'
 import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
+import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
+import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {earlierCopiesWarning, SafetyCopies} from './safety-copy.js'
-import {Service} from '../service.js'
-import {VolumeUseService} from '../guest/volume-use.js'
-import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
-import {TakenCheck} from '../create/taken.js'
-import {parseNics} from '../../domain/guest/address.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
-import {checkNotOwnConnection} from './own-connection.js'
-import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
-import {compact} from '../../domain/compact.js'
 
 export const OTHER_STORAGE = prose`Choose a storage for the disks with --storage. See: ${homelab`proxmox storage list`}`
 

@@ -1,9 +1,4 @@
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
-import {isSameGuest, vmCreationTime} from '../../domain/guest/identity.js'
-import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {
   decideRetention,
   formatRetention,
@@ -12,19 +7,24 @@ import {
   type Retention,
   type RetentionMark,
 } from '../../domain/backup/retention.js'
+import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
+import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
+import {isSameGuest, vmCreationTime} from '../../domain/guest/identity.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {isTimeZone} from '../../domain/time/zone.js'
+import {NodeRepository} from '../../repositories/node/nodes.js'
 import {BackupRepository, type BackupVolume, type PruneEntry} from '../../repositories/storage/backups.js'
-import {BackupChangeService} from './change.js'
-import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
 import {followingMigration} from '../lookup/follow-guest.js'
-import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import {NodeRepository} from '../../repositories/node/nodes.js'
-import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {BackupChangeService} from './change.js'
+import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
 
 interface PruneRequest {
   readonly places: BackupPlaces

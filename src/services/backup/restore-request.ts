@@ -7,10 +7,10 @@ import type {TestRecord} from '../../domain/restore-test/recorded.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {PlacementReport} from '../create/placement.js'
-import type {BackupPlaces} from './find.js'
-import type {RestoreRoute} from './restore-route.js'
 import type {NodeShell} from '../node/node-shell.js'
 import type {WrittenVolume} from '../storage/pool-guard.js'
+import type {BackupPlaces} from './find.js'
+import type {RestoreRoute} from './restore-route.js'
 
 export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   /** A volume, `GUEST@WHEN` or `GUEST`. */

@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {hasOnNode} from '../../domain/access/privileges.js'
 import {ungrantedRanges} from '../../domain/backup/id-maps.js'
 import {
@@ -15,8 +14,9 @@ import {
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
-import {joinProse, inSequence, prose, runOn, type Advice} from '../../domain/text/advice.js'
 import {isRiskyRawKey, withoutHarmlessLines} from '../../domain/raw-lxc-keys.js'
+import {nodeCommand} from '../../domain/shell/node-commands.js'
+import {joinProse, inSequence, prose, runOn, type Advice} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'

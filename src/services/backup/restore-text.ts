@@ -1,12 +1,12 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
 import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
-import {formatTimeWithZone} from '../../domain/time/format.js'
-import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {INIT_KEYS} from '../../domain/raw-lxc-keys.js'
-import type {BackupMade} from './verify.js'
-import type {RestoredGuest} from './restore.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {formatTimeWithZone} from '../../domain/time/format.js'
 import type {PreparedRestore} from './restore-request.js'
+import type {RestoredGuest} from './restore.js'
+import type {BackupMade} from './verify.js'
 
 /** What the stored and the printed result of a restore have in common. */
 interface RestoreFacts extends Omit<RestoredGuest, 'safetyCopy' | 'source'> {

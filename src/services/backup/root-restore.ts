@@ -2,10 +2,10 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import type {Pve} from '../../repositories/pve.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
-import {findLostTask} from '../operation/repeat.js'
+import type {Pve} from '../../repositories/pve.js'
 import type {NodeShell} from '../node/node-shell.js'
+import {findLostTask} from '../operation/repeat.js'
 
 const POLL_MS = 500
 

@@ -7,13 +7,13 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {readDisk} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {GIB} from '../../domain/units.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {GIB} from '../../domain/units.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
+import {isRootLogin} from '../node/node-shell.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {restoreRoute, withoutKeys} from './restore-route.js'
-import {isRootLogin} from '../node/node-shell.js'
 
 /** Storage types on which a container volume can be a folder without a size limit. */
 const WITH_SUBVOLUMES = new Set(['btrfs', 'dir', 'nfs', 'zfspool'])

@@ -1,11 +1,13 @@
 import {ok, type Result} from 'neverthrow'
 import {KEEP_RULES, parseRetention} from '../../domain/backup/retention.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {ignoreFailure, warnOnFailure} from '../../domain/minor-failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {ignoreFailure, warnOnFailure} from '../../domain/minor-failure.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {BackupRepository, type VzdumpOptions} from '../../repositories/storage/backups.js'
 import type {StorageState} from '../../repositories/storage/node-storages.js'
 import type {ApplyOptions} from '../operation/plan.js'
@@ -13,8 +15,6 @@ import {startTask} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** Options of a backup. */
 export interface BackupRequest extends Omit<VzdumpOptions, 'storage' | 'vmid'> {

@@ -4,10 +4,12 @@ import {hasPrivilege} from '../../domain/access/permissions.js'
 import {ARCHIVE_NAME, FILE_STORAGES, nameOf, noArchivesOn} from '../../domain/backup/archive.js'
 import type {Backup} from '../../domain/backup/backup.js'
 import {hasUploadMark, withUploadMark} from '../../domain/backup/upload-mark.js'
+import {isSpared, listingWarning} from '../../domain/cluster/stalled.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {nodeCommand, UPLOAD_EXISTS, UPLOAD_STORED} from '../../domain/shell/node-commands.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {bytesSource, type ByteSource} from '../../domain/text/bytes.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -19,8 +21,6 @@ import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operat
 import {insufficientSpace, StorageCheck} from '../storage/check.js'
 import {measureArchive, readFrom, writeArchive, type NodeArchive} from './archives.js'
 import {BackupInventoryService, skippedBackups} from './find.js'
-import {isSpared, listingWarning} from '../../domain/cluster/stalled.js'
-import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 interface UploadRequest {
   /** The file name, which tells Proxmox VE the guest type, the time and the compression. */

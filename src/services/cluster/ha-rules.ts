@@ -1,9 +1,8 @@
 import {ok, okAsync, ResultAsync} from 'neverthrow'
-
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {HaRepository, type NewHaRule} from '../../repositories/cluster/ha.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {GuestService} from '../lookup/guests.js'

@@ -1,12 +1,11 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-
 import type {HaStatus} from '../../domain/cluster/health.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {HaRepository, type HaSettings} from '../../repositories/cluster/ha.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'

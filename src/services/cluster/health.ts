@@ -1,16 +1,15 @@
 import type {ResultAsync} from 'neverthrow'
 import {resourceList, type ClusterLogEntry, type ClusterResource, type HaStatus} from '../../domain/cluster/health.js'
-import {CLOCK_TOLERANCE_SECONDS, type NodeTime} from '../../domain/node/info.js'
-
+import {asReported} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
+import {CLOCK_TOLERANCE_SECONDS, type NodeTime} from '../../domain/node/info.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import type {Fields} from '../../repositories/reply.js'
 import {NodeInfoService} from '../node/info.js'
-import {ClusterService, type ClusterOverview} from './status.js'
-import {Service} from '../service.js'
-import {asReported} from '../../domain/cluster/stalled.js'
-import {compact} from '../../domain/compact.js'
 import {successfulValues} from '../operation/fan-out.js'
+import {Service} from '../service.js'
+import {ClusterService, type ClusterOverview} from './status.js'
 
 /** State of nodes, quorum, HA and clocks. Unavailable parts are absent. */
 export interface ClusterHealth extends ClusterOverview {

@@ -20,6 +20,7 @@ import {followingMigration} from '../lookup/follow-guest.js'
 import {resolveGuest} from '../lookup/guests.js'
 import {Inventory} from '../lookup/inventory.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
+import {checkNoWait} from './checks.js'
 import {
   allocateVmids,
   chooseNodes,
@@ -35,7 +36,6 @@ import {nativeCommands} from './native.js'
 import type {PlacementReport} from './placement.js'
 import type {GuestCreateRequest} from './request.js'
 import {TakenCheck} from './taken.js'
-import {checkNoWait} from './checks.js'
 
 interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   readonly type: GuestType

@@ -1,6 +1,6 @@
 import {Result} from 'neverthrow'
-import {compact} from '../../domain/compact.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
 import {checkContainerClone, containerCloneOptions} from '../../domain/create/container-clone.js'
 import {countUpNic} from '../../domain/create/counted-addresses.js'
 import {creationOn} from '../../domain/create/defaults.js'

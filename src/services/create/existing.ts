@@ -1,4 +1,5 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {
   differenceText,
   settingDifferences,
@@ -10,11 +11,14 @@ import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {findGuestsByName, guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
-import {checkNotNameless} from '../../domain/guest/nameless.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
+import {checkNotNameless} from '../../domain/guest/nameless.js'
 import {pollDelay} from '../../domain/task/task.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {until} from '../../domain/time/until.js'
+import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {PowerService} from '../guest/power.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
 import {locateGuest} from '../lookup/follow-guest.js'
@@ -26,11 +30,7 @@ import {GuestFinishService, type Finish, type FinishStep, type SetupSteps} from 
 import {remainingCloneSteps} from './from-template.js'
 import type {GuestKind, UnfinishedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
-import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {untrustedSource} from './root-options.js'
-import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {checkScriptRoute} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>

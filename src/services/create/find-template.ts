@@ -1,12 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-
+import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
-import {didYouMean} from '../../domain/text/suggest.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
-import {compact} from '../../domain/compact.js'
+import {didYouMean} from '../../domain/text/suggest.js'
 
 /**
  * Finds a template by VMID or name. Templates on different nodes can share a name; all are returned, because any of

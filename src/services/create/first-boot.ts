@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {bootDisk, storageOf} from '../../domain/device/disks.js'
 import {cloudInitSlot} from '../../domain/device/slots.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
@@ -8,6 +9,8 @@ import {readOrigin, withOrigin, type Unfinished} from '../../domain/guest-config
 import {attachedSeed, seedFileName} from '../../domain/guest-config/seed-volume.js'
 import {seedImage} from '../../domain/guest-config/seed.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
 import {bytesSource} from '../../domain/text/bytes.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -21,9 +24,6 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {waitForCloudInit, type FirstBoot} from './cloud-init-wait.js'
 import {seedStorage} from './first-boot-checks.js'
-import {hasAgent} from '../../domain/restore-test/boot-watch.js'
-import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
-import type {FailureDetails} from '../../domain/failure-details.js'
 
 type Config = Readonly<Record<string, unknown>>
 

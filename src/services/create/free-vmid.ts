@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../domain/failure.js'
-import {chooseVmid, freeVmid, type VmidSpan} from '../../domain/guest/vmid.js'
-import type {Guest} from '../../domain/guest.js'
-import {isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
-import {Service} from '../service.js'
-import type {WaitOptions} from '../operation/wait-options.js'
 import {compact} from '../../domain/compact.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
+import {chooseVmid, freeVmid, type VmidSpan} from '../../domain/guest/vmid.js'
+import {isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
 
 /** Limits the requests that look for an unused VMID outside a configured range. */
 const MAX_SKIPPED = 100

@@ -1,16 +1,16 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import type {ImageRef} from '../../domain/file/image.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {formatSize} from '../../domain/text/size.js'
+import type {ImageRef} from '../../domain/file/image.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {formatSize} from '../../domain/text/size.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
 import {FileTransfers} from '../file/arrival.js'
-import {Service} from '../service.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
 
 export type ImageUrl = Extract<ImageRef, {kind: 'url'}>
 

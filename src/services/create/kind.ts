@@ -4,6 +4,7 @@ import type {RequestedSettings} from '../../domain/create/differences.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {Unfinished} from '../../domain/guest-config/origin.js'
+import type {RootOptions} from '../../domain/guest-config/root-options.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed, VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
@@ -14,7 +15,6 @@ import type {FinishStep, SetupSteps} from './finish.js'
 import type {GuestPlace} from './placement.js'
 import type {GuestCreateRequest, NamedGuest} from './request.js'
 import type {CloneRequest} from './submit.js'
-import type {RootOptions} from '../../domain/guest-config/root-options.js'
 
 /** What differs between creating VMs (`vm.ts`), creating containers (`container.ts`) and importing VMs. */
 export interface GuestKind<R extends GuestCreateRequest> {

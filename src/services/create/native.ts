@@ -1,11 +1,11 @@
-import {decodeSshKeys} from '../../domain/guest-config/cloud-init.js'
+import {variablesToSet} from '../../domain/create/variables.js'
 import {proxmoxSize} from '../../domain/device/disks.js'
+import {decodeSshKeys} from '../../domain/guest-config/cloud-init.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {GuestType} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {NumberedGuest} from './kind.js'
-import {variablesToSet} from '../../domain/create/variables.js'
 
 /** The commands of Proxmox VE's own tools that would create and start a guest. */
 export function nativeCommands({firstVmid, native, node, request, type}: NumberedGuest): NativeLine[] {

@@ -12,6 +12,7 @@ import {
 } from '../../domain/create/new-container.js'
 import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
@@ -19,12 +20,11 @@ import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.j
 import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
+import type {SetupSteps} from './finish.js'
 import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
 import {nativeOptions} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type ContainerCreateRequest, type NamedGuest} from './request.js'
-import type {SetupSteps} from './finish.js'
-import type {GuestOptions} from '../../domain/guest-config/options.js'
 
 /** Finds the template file or the OCI image of new containers. */
 export function findContainerFile(

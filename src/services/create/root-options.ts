@@ -4,12 +4,12 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {withoutRootOptions, type RootOptions} from '../../domain/guest-config/root-options.js'
 import {guestNoun} from '../../domain/guest.js'
+import {isFalseWord} from '../../domain/text/property-string.js'
 import type {Pve} from '../../repositories/pve.js'
 import {checkAsRoot, fileRefusal, rootKeys, rootNote, rootRefusal, privilegedRefusal} from '../guest-config/as-root.js'
 import type {SetupSteps} from './finish.js'
 import type {NumberedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
-import {isFalseWord} from '../../domain/text/property-string.js'
 
 /**
  * Plans to set a guest's root-only options over SSH, between its creation and its start. The API login still creates

@@ -1,5 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
+import {copiedAddresses, type GuestCopy} from '../../domain/create/copied-addresses.js'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -9,11 +11,8 @@ import {parseNics} from '../../domain/guest/address.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
 import {fanOut} from '../operation/fan-out.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {Service} from '../service.js'
 import type {GuestCreateRequest} from './request.js'
-import {copiedAddresses, type GuestCopy} from '../../domain/create/copied-addresses.js'
 
 /** Number of configurations to read at the same time. */
 const PARALLEL = 8

@@ -2,7 +2,6 @@ import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthr
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
-import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {
   diskMountedAt,
   disksOf,
@@ -12,18 +11,19 @@ import {
   readDisk,
   type GuestDisk,
 } from '../../domain/device/disks.js'
-import {defaultStorage} from '../../domain/storage/choose.js'
-import {topicOf, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
 import {readRequestedDisk, type RequestedDisk} from '../../domain/device/requested-disk.js'
+import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
+import {topicOf, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
+import {defaultStorage} from '../../domain/storage/choose.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {StorageState, Volume} from '../../repositories/storage/node-storages.js'
-import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 import {ReleaseGate} from '../access/release.js'
+import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
+import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
-import {isRootLogin, type NodeShell} from '../node/node-shell.js'
-import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
-import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 import {planDiskOptions} from './set-disk.js'
 
 interface Placed {

@@ -1,4 +1,6 @@
 import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import {defaultDiskFormat} from '../../domain/device/disk-format.js'
 import {checkKind, newSize, NOT_MOVED, NOT_RESIZED, parseNewSize} from '../../domain/device/disk-rules.js'
 import {
@@ -11,12 +13,15 @@ import {
   requireDisk,
   type GuestDisk,
 } from '../../domain/device/disks.js'
-import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
+import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {VolumeUseService} from '../guest/volume-use.js'
+import {Service} from '../service.js'
+import {StorageCheck} from '../storage/check.js'
 import {
   checkUnlocked,
   DeviceChanges,
@@ -25,11 +30,6 @@ import {
   type DeviceTarget,
   type PlannedChange,
 } from './change.js'
-import {StorageCheck} from '../storage/check.js'
-import {Service} from '../service.js'
-import {VolumeUseService} from '../guest/volume-use.js'
-import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
-import {compact} from '../../domain/compact.js'
 
 interface DiskMove {
   readonly storage: string

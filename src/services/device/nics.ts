@@ -1,7 +1,6 @@
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
-import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
+import {DEFAULT_BRIDGE, netValue, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {
   freeInterface,
   freeNic,
@@ -12,13 +11,14 @@ import {
   withNetOptions,
   type GuestNic,
 } from '../../domain/device/nics.js'
+import {dictionary} from '../../domain/dictionary.js'
+import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
-import {DEFAULT_BRIDGE, netValue, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {closest} from '../../domain/text/suggest.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
-import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 import {Service} from '../service.js'
+import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 
 /** Options of a NIC to change, by their names in Proxmox VE; undefined removes an option. */
 export type NicChanges = Readonly<Record<string, string | undefined>>

@@ -1,4 +1,6 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {NAMED} from '../../domain/cluster/stalled.js'
+import {defined} from '../../domain/defined.js'
 import {ownerOf} from '../../domain/device/deletion.js'
 import {checkKind, NOT_DETACHED, NOT_REASSIGNED} from '../../domain/device/disk-rules.js'
 import {
@@ -9,10 +11,12 @@ import {
   requireDisk,
   type GuestDisk,
 } from '../../domain/device/disks.js'
-import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {VolumeUseService} from '../guest/volume-use.js'
+import {Service} from '../service.js'
+import {StorageCheck} from '../storage/check.js'
 import {
   checkUnlocked,
   setCommand,
@@ -22,12 +26,7 @@ import {
   type DeviceTarget,
   type PlannedChange,
 } from './change.js'
-
-import {StorageCheck} from '../storage/check.js'
 import {DiskGuards} from './disks.js'
-import {Service} from '../service.js'
-import {VolumeUseService} from '../guest/volume-use.js'
-import {NAMED} from '../../domain/cluster/stalled.js'
 
 /** Detaches disks, deletes them, and reassigns them to other guests. */
 export class DiskReleaseService extends Service {

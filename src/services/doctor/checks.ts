@@ -23,6 +23,7 @@ import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domai
 import {tokenFindings} from '../../domain/doctor/token-rules.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {nameOf} from '../../domain/guest.js'
+import {isEnterprise} from '../../domain/node/package-sources.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
 import {readHaResources} from '../../domain/placement/ha-rules.js'
 import {isRecoveredByHa} from '../../domain/placement/ha-stranding.js'
@@ -41,7 +42,6 @@ import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {guestFileSystems} from './file-systems.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
-import {isEnterprise} from '../../domain/node/package-sources.js'
 
 /** `selected` has the names of all checks of this run. */
 type Check = (facts: Facts, selected: readonly string[]) => ResultAsync<Diagnosis[], Failure>

@@ -1,5 +1,5 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../domain/compact.js'
 import {storedAddress} from '../../domain/entry/cidr.js'
 import {
   repeatedFrom,
@@ -14,14 +14,13 @@ import {
 import {canLockOut} from '../../domain/entry/lockout.js'
 import {FIREWALL_OPTIONS} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {closest} from '../../domain/text/suggest.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import {EntryRepository, type EntryRequest, type FoundEntry} from '../../repositories/entry.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
-import {compact} from '../../domain/compact.js'
 
 export interface EntryChange extends TaskResult {
   /** Absent for kinds that have only a single entry. */

@@ -1,5 +1,4 @@
 import {err, ok, ResultAsync} from 'neverthrow'
-
 import {NOTIFICATION_MATCHER, NOTIFICATION_TARGET} from '../../domain/entry/cluster.js'
 import type {EntryKind, Parameters} from '../../domain/entry/kind.js'
 import type {Failure} from '../../domain/failure.js'

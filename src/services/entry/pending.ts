@@ -1,11 +1,10 @@
 import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-
 import type {Pending} from '../../domain/entry/kind.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
-import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {PendingRepository} from '../../repositories/pending.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'

@@ -1,5 +1,4 @@
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import type {EntryKind, Place} from '../../domain/entry/kind.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'

@@ -1,5 +1,4 @@
 import type {ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {EntryRepository} from '../../repositories/entry.js'

@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {homelab, prose} from '../../domain/text/advice.js'

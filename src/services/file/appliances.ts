@@ -1,14 +1,13 @@
 import {err, ok, type Result} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {applianceName} from '../../domain/file/appliance.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {requireOci, checkNodeAndStorage} from './place.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {OciReference} from '../../domain/file/oci-reference.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
+import {requireOci, checkNodeAndStorage} from './place.js'
 
 export interface AvailableTemplate {
   /** The argument for `template download`. */

@@ -1,8 +1,10 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {NAMED} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {FILE_KINDS, fileLabel, type FileContent, type VolumeFile} from '../../domain/file/file.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {startTask} from '../operation/repeat.js'
@@ -12,8 +14,6 @@ import {insufficientSpace} from '../storage/check.js'
 import {TaskService} from '../task/tasks.js'
 import {fileFrom} from './files.js'
 import type {FilePlace, FilePlaces} from './place.js'
-import {NAMED} from '../../domain/cluster/stalled.js'
-import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 /** A file that is being copied to a storage. */
 export interface FileTransfer {

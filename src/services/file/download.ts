@@ -4,11 +4,14 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findAppliances} from '../../domain/file/appliance.js'
 import {downloadedName, nameInUrl, readDownloadUrl, type Compression} from '../../domain/file/download-url.js'
 import {FILE_KINDS, fileLabel, storedName, type FileContent} from '../../domain/file/file.js'
+import type {Checksum} from '../../domain/file/image.js'
 import {ociFileName, requireTag, type OciReference} from '../../domain/file/oci-reference.js'
 import {checkSourceTag} from '../../domain/file/source-name.js'
+import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
 import {DownloadRepository, type UrlFacts} from '../../repositories/storage/files.js'
+import type {Volume} from '../../repositories/storage/node-storages.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -23,10 +26,6 @@ import {
   type FilePlaces,
   type PlacementRequest,
 } from './place.js'
-
-import type {Checksum} from '../../domain/file/image.js'
-import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
-import type {Volume} from '../../repositories/storage/node-storages.js'
 
 interface DownloadRequest extends PlacementRequest {
   /** Accept an existing file with this name, unless its size is known to differ. */

@@ -1,10 +1,8 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel} from '../../domain/guest.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {didYouMean} from '../../domain/text/suggest.js'
+import {isSpared, NAMED} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {
   FILE_KINDS,
   fileLabel,
@@ -13,9 +11,19 @@ import {
   type FileContent,
   type VolumeFile,
 } from '../../domain/file/file.js'
-import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
+import {guestLabel} from '../../domain/guest.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import {didYouMean} from '../../domain/text/suggest.js'
 import {VolumeFileRepository} from '../../repositories/storage/files.js'
+import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
+import {VolumeUseService, type VolumeUse, type VolumeUser} from '../guest/volume-use.js'
 import {fanOut} from '../operation/fan-out.js'
+import {NodeLimit} from '../operation/node-limit.js'
+import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
+import {retryIfLost} from '../operation/repeat.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
 import {
   namedStorage,
   nodesOf,
@@ -25,14 +33,6 @@ import {
   type PlacementRequest,
   type UnavailableStorage,
 } from './place.js'
-import {NodeLimit} from '../operation/node-limit.js'
-import {retryIfLost} from '../operation/repeat.js'
-import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
-import {VolumeUseService, type VolumeUse, type VolumeUser} from '../guest/volume-use.js'
-import {Service} from '../service.js'
-import {TaskService} from '../task/tasks.js'
-import {isSpared, NAMED} from '../../domain/cluster/stalled.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16

@@ -1,5 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {isUnlisted} from '../../domain/storage/content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -7,7 +8,6 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
-import {NAMED} from '../../domain/cluster/stalled.js'
 
 const PARALLEL = 4
 

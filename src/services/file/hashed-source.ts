@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
-import type {ByteSource} from '../../domain/text/bytes.js'
-import type {Checksum} from '../../domain/file/image.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import type {Checksum} from '../../domain/file/image.js'
+import type {ByteSource} from '../../domain/text/bytes.js'
 
 /** A source that is hashed while it is read. */
 interface HashedSource {

@@ -1,16 +1,15 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {isSpared} from '../../domain/cluster/stalled.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {FILE_KINDS, type FileContent, type VolumeFile} from '../../domain/file/file.js'
-import {describeStorage} from '../../domain/storage/affinity.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 import {nodeNotFound} from '../../domain/node/node.js'
+import {describeStorage} from '../../domain/storage/affinity.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
-import type {ReleaseGate} from '../access/release.js'
-import {isSpared} from '../../domain/cluster/stalled.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import type {ReleaseGate} from '../access/release.js'
 
 export interface PlacementRequest {
   readonly node?: string | undefined

@@ -1,22 +1,11 @@
 import {err, errAsync, ok, okAsync, safeTry, ResultAsync, type Result} from 'neverthrow'
-import {cloudInitSlot} from '../../domain/device/slots.js'
-import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
-import {
-  configKind,
-  isCloudInitKey,
-  isDiskKey,
-  isRequestParameter,
-  isSecretKey,
-  unknownKey,
-  checkNoRawLxcKey,
-} from '../../domain/guest-config/keys.js'
-import {volumesToDelete} from '../../domain/device/deletion.js'
-import {defined} from '../../domain/defined.js'
-import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
-import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
-import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
-import {checkGuestName} from '../../domain/guest/name.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
+import {defined} from '../../domain/defined.js'
+import {volumesToDelete} from '../../domain/device/deletion.js'
+import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
+import {cloudInitSlot} from '../../domain/device/slots.js'
+import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
+import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import {
   configDifferences,
   difference,
@@ -29,27 +18,38 @@ import {
   type ConfigValue,
   type ConfigValues,
 } from '../../domain/guest-config/config.js'
-import type {Secret} from '../../domain/text/secret.js'
+import {
+  configKind,
+  isCloudInitKey,
+  isDiskKey,
+  isRequestParameter,
+  isSecretKey,
+  unknownKey,
+  checkNoRawLxcKey,
+} from '../../domain/guest-config/keys.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {ConfigRepository, type PendingField} from '../../repositories/guest/config.js'
-import type {ConfigView} from '../../repositories/guest/guests.js'
-import {guestChange, type GuestChange} from '../lookup/guests.js'
-import {ReleaseGate} from '../access/release.js'
-import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
-import {followingMigration} from '../lookup/follow-guest.js'
-import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
-import {OptionCheck} from './option-check.js'
-import {Service} from '../service.js'
-import {VolumeUseService} from '../guest/volume-use.js'
-import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
 import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
-import {isRootLogin, type NodeShell} from '../node/node-shell.js'
-import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
-import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
+import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {checkGuestName} from '../../domain/guest/name.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {MASK} from '../../domain/text/mask.js'
+import type {Secret} from '../../domain/text/secret.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {ConfigRepository, type PendingField} from '../../repositories/guest/config.js'
+import type {ConfigView} from '../../repositories/guest/guests.js'
+import {ReleaseGate} from '../access/release.js'
+import {VolumeUseService} from '../guest/volume-use.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
+import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
+import {isRootLogin, type NodeShell} from '../node/node-shell.js'
+import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
+import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
+import {Service} from '../service.js'
 import {importWrites, PoolGuard} from '../storage/pool-guard.js'
+import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
+import {OptionCheck} from './option-check.js'
 import {keepOtherVariables} from './variables.js'
 
 /** A guest with its configuration. */

@@ -1,12 +1,12 @@
 import {err, ok, type Result} from 'neverthrow'
+import type {FailureReason} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {configKind, isRequestParameter, unknownKey} from '../../domain/guest-config/keys.js'
 import type {GuestType} from '../../domain/guest.js'
 import {refusedOptions, type PlannedOptions, type RefusedOption} from '../../repositories/guest/refused-options.js'
 import {isDescribed, objectionWarning} from '../../repositories/parameter-errors.js'
-import {Service} from '../service.js'
 import {ReleaseGate} from '../access/release.js'
-import type {FailureReason} from '../../domain/failure-details.js'
+import {Service} from '../service.js'
 
 const MANUALS = {
   qemu: 'https://pve.proxmox.com/pve-docs/qm.conf.5.html',

@@ -1,11 +1,11 @@
 import {ResultAsync, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {editTags, type TagEdit} from '../../domain/guest-config/tags.js'
 import {parseTags, type Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
-import {editTags, type TagEdit} from '../../domain/guest-config/tags.js'
-import {ConfigService, type ConfigChange, type ConfigPlan} from './config.js'
-import {Service} from '../service.js'
 import type {ApplyOptions} from '../operation/plan.js'
+import {Service} from '../service.js'
+import {ConfigService, type ConfigChange, type ConfigPlan} from './config.js'
 
 /** A tag, and the guests that have it. */
 export interface TagUse {

@@ -1,5 +1,6 @@
-import {defined} from '../../domain/defined.js'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import type {FailureReason} from '../../domain/failure-details.js'
 import {failAsync, failure, hasReason, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {
@@ -14,15 +15,13 @@ import {
 } from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {AddressRepository} from '../../repositories/guest/agent.js'
+import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {withRemedy} from '../shell/agent.js'
-
-import {AddressRepository} from '../../repositories/guest/agent.js'
-import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {Service} from '../service.js'
-import type {FailureReason} from '../../domain/failure-details.js'
+import {withRemedy} from '../shell/agent.js'
 
 export interface GuestAddresses {
   /** The matching addresses, the most useful first. */

@@ -1,4 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
 import {
   linkedCloneVmids,
   deletionWarnings,
@@ -11,26 +12,25 @@ import {
 } from '../../domain/device/deletion.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
+import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
+import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {until} from '../../domain/time/until.js'
 import {JobRepository, type GuestJob} from '../../repositories/cluster/jobs.js'
-import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
+import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
-import {PowerService} from './power.js'
-import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
-import {VolumeUseService} from './volume-use.js'
 import {TaskService} from '../task/tasks.js'
-import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
-import {until} from '../../domain/time/until.js'
-import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {DeletionQueue} from './deletion-queue.js'
+import {PowerService} from './power.js'
 import {SeedImages} from './seed-images.js'
-import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {VolumeUseService} from './volume-use.js'
 
 const BACKUP_POLL_MS = 1000
 

@@ -1,4 +1,5 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {storageOf} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
@@ -6,7 +7,6 @@ import type {ApplyOptions} from '../operation/plan.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import {compact} from '../../domain/compact.js'
 
 /** Resolves when a deletion has returned: with its UPID if it did not wait for its task. */
 type Deletion = Promise<string | undefined>

@@ -1,6 +1,6 @@
 import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {parseNics, type GuestAddress} from '../../domain/guest/address.js'
 import {
   addressDoubt,
   HOST_KEY_FILES,
@@ -9,6 +9,7 @@ import {
   parseHostKey,
   type GuestInstance,
 } from '../../domain/guest-config/host-keys.js'
+import {parseNics, type GuestAddress} from '../../domain/guest/address.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
@@ -16,7 +17,6 @@ import type {Pve} from '../../repositories/pve.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {isAgentSilent} from './wait-checks.js'
-import {compact} from '../../domain/compact.js'
 
 export interface HostKeys {
   readonly instance: GuestInstance

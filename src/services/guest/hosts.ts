@@ -18,13 +18,12 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {AddressService, isUnreported} from './addresses.js'
-
-import type {Pve} from '../../repositories/pve.js'
 
 interface HostRequest {
   readonly selectors: readonly string[]

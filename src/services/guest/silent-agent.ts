@@ -1,6 +1,6 @@
 import {guestLabel} from '../../domain/guest.js'
-import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 

@@ -1,10 +1,10 @@
-import {defined} from '../../domain/defined.js'
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
-import {NodeLimit} from '../operation/node-limit.js'
 import {followingMigration} from '../lookup/follow-guest.js'
+import {NodeLimit} from '../operation/node-limit.js'
 import {Service} from '../service.js'
 
 /** Measurements older than this are not reported as the current data rates. */

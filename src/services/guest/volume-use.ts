@@ -1,5 +1,4 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {ownerOf} from '../../domain/device/deletion.js'
 import {storageOf} from '../../domain/device/disks.js'

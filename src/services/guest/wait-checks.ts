@@ -1,21 +1,20 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
-import {CLOUD_INIT_STATUS, cloudInitVerdict} from '../../domain/guest-config/cloud-init-status.js'
-import {met, NO_AGENT, pending, type Verdict, type WaitCondition} from '../../domain/guest/wait-condition.js'
-import {Service} from '../service.js'
-
 import type {Failure} from '../../domain/failure.js'
+import {CLOUD_INIT_STATUS, cloudInitVerdict} from '../../domain/guest-config/cloud-init-status.js'
 import type {Guest} from '../../domain/guest.js'
 import type {AddressFilter, GuestAddress} from '../../domain/guest/address.js'
 import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
+import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
+import {met, NO_AGENT, pending, type Verdict, type WaitCondition} from '../../domain/guest/wait-condition.js'
+import {homelab, prose} from '../../domain/text/advice.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
 import {AgentService} from '../shell/agent.js'
 import {AddressService} from './addresses.js'
 import {ProbeService} from './probe.js'
-import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
-import {awakeTime} from '../../domain/time/clock.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 
 /** Result of a program in a guest. */
 export interface ProgramResult {

@@ -1,9 +1,10 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
+import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import type {AddressFilter} from '../../domain/guest/address.js'
 import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
-import {pollDelay} from '../../domain/task/task.js'
 import {
   checkConditions,
   checkConditionByStatus,
@@ -12,18 +13,17 @@ import {
   type Verdict,
   type WaitCondition,
 } from '../../domain/guest/wait-condition.js'
+import {pollDelay} from '../../domain/task/task.js'
+import {awakeTime} from '../../domain/time/clock.js'
+import {until} from '../../domain/time/until.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
-import {SilentAgentNote} from './silent-agent.js'
-import {FATAL, GuestChecks} from './wait-checks.js'
 import type {GuestChange} from '../lookup/guests.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import type {Plan} from '../operation/plan.js'
-import {until} from '../../domain/time/until.js'
 import {reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import type {AddressFilter} from '../../domain/guest/address.js'
-import {awakeTime} from '../../domain/time/clock.js'
-import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
+import {SilentAgentNote} from './silent-agent.js'
+import {FATAL, GuestChecks} from './wait-checks.js'
 
 /** The conditions to wait for. */
 export interface WaitRequest {

@@ -1,5 +1,4 @@
 import type {ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {ConsoleRepository} from '../../repositories/guest/console.js'

@@ -1,5 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -17,7 +17,6 @@ import {inParallel, Readers} from '../resource/read.js'
 import {titleOf, type ResourceReport} from '../resource/report.js'
 import {kindNamed, kindOf} from '../resource/stages.js'
 import {Service} from '../service.js'
-import {compact} from '../../domain/compact.js'
 
 /** How to handle settings that were changed again after the recorded command. */
 type OnConflict = 'fail' | 'overwrite' | 'skip'

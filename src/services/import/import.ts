@@ -1,4 +1,5 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -13,7 +14,6 @@ import type {GuestCreateRequest} from '../create/request.js'
 import type {Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {VmImportMaker, type CheckedImport} from './maker.js'
-import {compact} from '../../domain/compact.js'
 
 export interface VmImportRequest extends Omit<GuestCreateRequest, 'name'> {
   /** Undefined: the name of the source, reduced to a DNS name. */

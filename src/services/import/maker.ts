@@ -1,6 +1,8 @@
 import {isDeepStrictEqual} from 'node:util'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {plainOptions} from '../../domain/create/memory.js'
 import {defined} from '../../domain/defined.js'
@@ -22,8 +24,6 @@ import {nodeRequirements, type GuestCreateRequest, type NamedGuest} from '../cre
 import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {ImportSourceService} from './sources.js'
-import {NAMED} from '../../domain/cluster/stalled.js'
-import {compact} from '../../domain/compact.js'
 
 export interface CheckedImport extends GuestCreateRequest, PlannedImport {}
 

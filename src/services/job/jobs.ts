@@ -1,4 +1,8 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {withRules} from '../../domain/backup/retention-change.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
 import {
   impliedUnset,
   isJobId,
@@ -10,23 +14,19 @@ import {
   type JobDifference,
   type JobParameters,
 } from '../../domain/job/job.js'
-import {withRules} from '../../domain/backup/retention-change.js'
-import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
-import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import {jobFrom, JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
-import {duplicateWarnings, jobWarnings} from './warnings.js'
-import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
-import {jobRunPlan, type JobRunPlan} from './run.js'
 import {ReleaseGate} from '../access/release.js'
-import {Service} from '../service.js'
-import {RetentionService} from '../storage/retention.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {Service} from '../service.js'
+import {RetentionService} from '../storage/retention.js'
+import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
+import {jobRunPlan, type JobRunPlan} from './run.js'
+import {duplicateWarnings, jobWarnings} from './warnings.js'
 
 /** The number of next runs in a preview. */
 const PREVIEW_RUNS = 3

@@ -1,17 +1,17 @@
 import {err, errAsync, ok, okAsync, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
-import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {zonedNextRuns, zonedText} from '../../domain/time/zoned-run.js'
+import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import {isTimeZone} from '../../domain/time/zone.js'
+import {zonedNextRuns, zonedText} from '../../domain/time/zoned-run.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {NodeRepository} from '../../repositories/node/nodes.js'
+import {Service} from '../service.js'
 import {findJob, viewOf, type JobView} from './jobs.js'
 import {badSchedule} from './request.js'
-import {Service} from '../service.js'
-import {NodeRepository} from '../../repositories/node/nodes.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 
 /** A planned run of a job. */
 export interface PlannedRun {

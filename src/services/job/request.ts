@@ -1,9 +1,9 @@
 import {err, ok, Result} from 'neverthrow'
 import type {Retention} from '../../domain/backup/retention.js'
-import type {BackupJob, JobOptions, Unsettable} from '../../domain/job/job.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {vmidIn} from '../../domain/guest.js'
+import type {BackupJob, JobOptions, Unsettable} from '../../domain/job/job.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {resolveGuest} from '../lookup/guests.js'
 

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
-import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {BackupRequest} from '../backup/send.js'
 

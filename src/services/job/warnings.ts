@@ -1,8 +1,8 @@
-import {nameOf} from '../../domain/guest.js'
 import {err, ok, type Result} from 'neverthrow'
-import {guestsOfJob, optionText, type BackupJob, type JobOptions, type JobParameters} from '../../domain/job/job.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {nameOf} from '../../domain/guest.js'
+import {guestsOfJob, optionText, type BackupJob, type JobOptions, type JobParameters} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 
 /**

@@ -1,11 +1,10 @@
-import {NodeRepository} from '../../repositories/node/nodes.js'
-import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {mayHang} from '../../domain/cluster/stalled.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import {narrowestContent} from '../../domain/storage/content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import {mayHang} from '../../domain/cluster/stalled.js'
+import {NodeRepository} from '../../repositories/node/nodes.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 
 /**

@@ -1,10 +1,9 @@
 import {err, errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isGuestNotOnNode} from '../../repositories/failure.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Inventory} from './inventory.js'
 
 /**

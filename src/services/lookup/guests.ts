@@ -22,13 +22,12 @@ import {
   type Selector,
 } from '../../domain/guest/choose.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
-import {didYouMean} from '../../domain/text/suggest.js'
-
+import {nodeNotFound} from '../../domain/node/node.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {didYouMean} from '../../domain/text/suggest.js'
 import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
-import {nodeNotFound} from '../../domain/node/node.js'
-import {homelab, prose, sentences} from '../../domain/text/advice.js'
 
 /** A choice of guests. Selectors and `--all` only include templates if `templates` is set. */
 interface Targets extends GuestChoice {

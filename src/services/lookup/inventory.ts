@@ -1,12 +1,11 @@
 import {ResultAsync} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import type {NodeStorage} from '../../domain/storage/storage.js'
 import {ClusterRepository} from '../../repositories/cluster/cluster.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
-import type {Failure} from '../../domain/failure.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 
 /** The guests whose current state is needed; without `names`, all of them. To check whether a name is free, all are needed. */

@@ -1,11 +1,10 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeCandidate, Placement} from '../../domain/placement/placement.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import type {FailureDetails, FailureReason} from '../../domain/failure-details.js'
 
 /**
  * Returns the requested node, or the best one.

@@ -1,4 +1,15 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {guestLabel, guestRef, type GuestRef} from '../../domain/guest.js'
+import {
+  fitSavedPlan,
+  leavesByHa,
+  planDrain,
+  type DrainMode,
+  type DrainPlan,
+  type PlannedDrain,
+  type SavedDrainPlan,
+} from '../../domain/migration/drain.js'
 import {
   originsOf,
   openSteps,
@@ -10,33 +21,22 @@ import {
   type HaStep,
   type MoveStep,
 } from '../../domain/migration/journal.js'
-import {
-  fitSavedPlan,
-  leavesByHa,
-  planDrain,
-  type DrainMode,
-  type DrainPlan,
-  type PlannedDrain,
-  type SavedDrainPlan,
-} from '../../domain/migration/drain.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestRef, type GuestRef} from '../../domain/guest.js'
 import {blockedText, type BlockedPolicy} from '../../domain/migration/plan.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory, type PlacementFacts} from '../../domain/placement/facts.js'
+import type {PlacementPolicy} from '../../domain/placement/reach.js'
+import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
+import {counted} from '../../domain/text/lines.js'
+import type {Pve} from '../../repositories/pve.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {PlacementFactsService} from '../placement/facts.js'
+import {Service} from '../service.js'
 import {JournalKeeper, type JournalStore} from './journal.js'
 import {JournalledMoves} from './journalled-moves.js'
 import {MaintenanceMode, type RootShell} from './maintenance.js'
-import {Service} from '../service.js'
-import type {Pve} from '../../repositories/pve.js'
-import type {WaitOptions} from '../operation/wait-options.js'
-import {counted} from '../../domain/text/lines.js'
-import {PlacementFactsService} from '../placement/facts.js'
 import {DrainWatch} from './watch.js'
-import type {PlacementPolicy} from '../../domain/placement/reach.js'
-import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
 
 interface DrainOptions {
   /** Maximum number of parallel migrations. */

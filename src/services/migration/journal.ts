@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
-import type {DrainJournal} from '../../domain/migration/journal.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import type {DrainJournal} from '../../domain/migration/journal.js'
 
 /** Stores the journal of one node in one cluster. */
 export interface JournalStore {

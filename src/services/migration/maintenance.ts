@@ -3,11 +3,11 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
-import {awakeTime} from '../../domain/time/clock.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
+import {awakeTime} from '../../domain/time/clock.js'
+import type {Pve} from '../../repositories/pve.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import type {Pve} from '../../repositories/pve.js'
 import {isMoving} from './watch.js'
 
 /** Runs a command as root on a node, for everything that the API does not offer. Never prompts. */

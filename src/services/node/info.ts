@@ -2,7 +2,6 @@ import {errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {HistorySpan} from '../../domain/guest/current-status.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 import {
   clockOffset,
   isDown,
@@ -15,13 +14,14 @@ import {
   type Subscription,
 } from '../../domain/node/info.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {NodeInfoRepository, type SyslogFilter} from '../../repositories/node/info.js'
+import {NodeRepository} from '../../repositories/node/nodes.js'
 import {checkNode} from '../lookup/node.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
-import {Service} from '../service.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import {NodeRepository} from '../../repositories/node/nodes.js'
 
 const DAY_MS = 24 * 60 * 60 * 1000
 /** Number of nodes to query at the same time. */

@@ -1,10 +1,10 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
-import {Service} from '../service.js'
-import type {Pve} from '../../repositories/pve.js'
 import {configuredHost, nodeTarget, type NodeTarget, type SshSettings} from '../../domain/shell/ssh-command.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {Pve} from '../../repositories/pve.js'
+import {Service} from '../service.js'
 
 /** Finds the SSH addresses that nodes have in their own network. The client connects with `NodeRoutes` instead. */
 export class NodeSshService extends Service {

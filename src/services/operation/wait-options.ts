@@ -1,8 +1,8 @@
 import {err, type Result} from 'neverthrow'
-import {awakeTime, type Clock} from '../../domain/time/clock.js'
-import type {Waiting} from '../../domain/time/until.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {awakeTime, type Clock} from '../../domain/time/clock.js'
+import type {Waiting} from '../../domain/time/until.js'
 
 /** The current step of a long operation. */
 export interface Step {

@@ -28,11 +28,11 @@ import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {BackupInventoryService, skippedBackupsText} from '../backup/find.js'
 import type {PendingValue} from '../guest-config/config.js'
+import {AddressService} from '../guest/addresses.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
-import {AddressService} from '../guest/addresses.js'
 
 /** Each detail is absent if it could not be read in time. */
 interface GuestDetails {

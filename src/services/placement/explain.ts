@@ -1,16 +1,16 @@
 import {ok, type Result, type ResultAsync} from 'neverthrow'
-import {explainGuest} from '../../domain/migration/explain.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestRef, type Guest} from '../../domain/guest.js'
-import type {PlacementPolicy} from '../../domain/placement/reach.js'
-import {placementReason, type NodeCandidate, type Placement, type Rejection} from '../../domain/placement/placement.js'
-import {readable, readableParts, type ScorePart} from '../../domain/placement/score.js'
+import {explainGuest} from '../../domain/migration/explain.js'
 import {runningMemory, type PlacementFacts, type PlacementGuest} from '../../domain/placement/facts.js'
+import {placementReason, type NodeCandidate, type Placement, type Rejection} from '../../domain/placement/placement.js'
+import type {PlacementPolicy} from '../../domain/placement/reach.js'
+import {readable, readableParts, type ScorePart} from '../../domain/placement/score.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {chooseNode} from '../lookup/node.js'
 import {GuestService} from '../lookup/guests.js'
-import {PlacementFactsService} from './facts.js'
+import {chooseNode} from '../lookup/node.js'
 import {Service} from '../service.js'
+import {PlacementFactsService} from './facts.js'
 
 /** Where a guest could run, with the reasons. */
 export interface GuestPlacement {

@@ -1,10 +1,8 @@
 import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestNeeds} from '../../domain/placement/needs.js'
 import type {Guest} from '../../domain/guest.js'
 import {groupOf} from '../../domain/migration/groups.js'
-import {NO_HA_RULES, withPositiveAffinities, type HaRules} from '../../domain/placement/ha-rules.js'
 import {
   mappingId,
   type DeviceNeed,
@@ -12,14 +10,16 @@ import {
   type HaResource,
   type PlacementFacts,
 } from '../../domain/placement/facts.js'
-import {hasHaGroups} from '../../repositories/failure.js'
+import {NO_HA_RULES, withPositiveAffinities, type HaRules} from '../../domain/placement/ha-rules.js'
+import {guestNeeds} from '../../domain/placement/needs.js'
 import {HaRepository, type HaGroup, type HaMember} from '../../repositories/cluster/ha.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
+import {hasHaGroups} from '../../repositories/failure.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
-import {NodeLimit} from '../operation/node-limit.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
+import {NodeLimit} from '../operation/node-limit.js'
 import {Service} from '../service.js'
 
 /** Selects the guests to place. Only their configurations are read, and those of guests that HA keeps together with them. */

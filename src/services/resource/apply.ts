@@ -1,5 +1,4 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {compact} from '../../domain/compact.js'
 import {withDetails, type Failure} from '../../domain/failure.js'
 import type {Desired, Resource} from '../../domain/resource/resource.js'

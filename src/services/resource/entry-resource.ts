@@ -1,5 +1,4 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import {dictionary, type Dictionary} from '../../domain/dictionary.js'
 import {fillPath, type EntryKind, type Parameters, type Place, type Values} from '../../domain/entry/kind.js'
 import {failure, type Failure} from '../../domain/failure.js'

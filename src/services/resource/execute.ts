@@ -1,5 +1,4 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
-
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {stateOf, type Change, type SecretReference} from '../../domain/resource/resource.js'

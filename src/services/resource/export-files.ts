@@ -1,5 +1,4 @@
 import {createHash} from 'node:crypto'
-
 import type {Document, ResourceId} from '../../domain/resource/resource.js'
 import {yamlOf, type Exported} from './export.js'
 import {kindOf} from './stages.js'

@@ -1,6 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {Document as YamlDocument, isScalar, visit} from 'yaml'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {toDocument} from '../../domain/resource/format.js'
 import type {Document, Resource, ResourceId} from '../../domain/resource/resource.js'

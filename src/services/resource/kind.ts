@@ -1,5 +1,4 @@
 import type {Result, ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../../domain/failure.js'
 import type {Format} from '../../domain/resource/format.js'
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'

@@ -1,5 +1,5 @@
 import type {ResultAsync} from 'neverthrow'
-
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import type {Resource, ResourceId} from '../../domain/resource/resource.js'
@@ -7,7 +7,6 @@ import {ReleaseSchema, ClusterReader} from '../../repositories/resource/reader.j
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import type {Gap, ResourceKind} from './kind.js'
-import {compact} from '../../domain/compact.js'
 
 /** A resource, or a part of a kind, that could not be read. */
 export interface Unreadable {

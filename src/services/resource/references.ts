@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import {dictionary} from '../../domain/dictionary.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {keyOf, type Change, type Desired, type ResourceId} from '../../domain/resource/resource.js'

@@ -11,8 +11,8 @@ import {
   type Position,
   type Resource,
 } from '../../domain/resource/resource.js'
-import {asRecord} from '../../domain/unknown-value.js'
 import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {asRecord} from '../../domain/unknown-value.js'
 import type {Comparison} from './compare.js'
 import type {Assessment, Refusal} from './kind.js'
 import {kindOf} from './stages.js'

@@ -1,5 +1,4 @@
 import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {splitKey} from '../../domain/resource/firewall/items.js'

@@ -1,6 +1,6 @@
 import type {ResourceId} from '../../domain/resource/resource.js'
-import {CONTAINER_KIND, VM_KIND} from './guest/kind.js'
 import {FIREWALL_STAGE} from './firewall/kind.js'
+import {CONTAINER_KIND, VM_KIND} from './guest/kind.js'
 import type {ResourceKind, Stage} from './kind.js'
 import {GROUP_KIND, REALM_KIND, REALM_SYNC_KIND, ROLE_KIND, TOKEN_KIND, USER_KIND} from './kinds/access.js'
 import {ACL_KIND} from './kinds/acl.js'

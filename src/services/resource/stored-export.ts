@@ -1,6 +1,5 @@
 import {Result} from 'neverthrow'
 import {parse} from 'yaml'
-
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {documentDifferences} from '../../domain/resource/differences.js'

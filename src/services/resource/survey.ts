@@ -1,5 +1,5 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../domain/compact.js'
 import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {keyOf, stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
 import {prose} from '../../domain/text/advice.js'
@@ -11,7 +11,6 @@ import {inParallel, readAll, Readers} from './read.js'
 import {assessReferences} from './references.js'
 import {fileKeyOf, titleOf, unknownReport, type ResourceReport} from './report.js'
 import {isNested, kindOf, KINDS} from './stages.js'
-import {compact} from '../../domain/compact.js'
 
 /** A comparison with the assessment of its change. */
 export interface Checked extends Comparison {

@@ -1,8 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Guest} from '../../domain/guest.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {CONSOLE_LENGTH, PAUSE_MS, watchBoot, type WatchedGuest} from '../../domain/restore-test/boot-watch.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../domain/restore-test/init-state.js'
@@ -12,12 +12,12 @@ import {FAILED_UNITS_IF_SYSTEMD} from '../../domain/shell/node-commands.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
+import {TaskRepository} from '../../repositories/node/tasks.js'
 import {PowerService} from '../guest/power.js'
 import {Service} from '../service.js'
 import {AgentService} from '../shell/agent.js'
 import {ConsoleTail, lastConsoleLines} from '../shell/console-tail.js'
 import {PROBE_MS} from './scripts.js'
-import {TaskRepository} from '../../repositories/node/tasks.js'
 
 /** A known init system shows itself within seconds, so waiting longer than this for one is pointless. */
 const UNKNOWN_INIT_MS = 60_000

@@ -1,4 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isoDrives} from '../../domain/restore-test/adapt.js'
@@ -6,11 +8,9 @@ import {connections, passthroughKeys, unknownKeys} from '../../domain/restore-te
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
-import {setArgv} from '../node/node-shell.js'
 import {ConfigService} from '../guest-config/config.js'
+import {setArgv} from '../node/node-shell.js'
 import {onNode, type TestAccess} from './scripts.js'
-import type {FailureDetails} from '../../domain/failure-details.js'
-import {compact} from '../../domain/compact.js'
 
 /** What became of the unknown keys of a test guest. */
 export interface Isolation {

@@ -1,9 +1,9 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
 import {guestLabel, parseTags, type Guest} from '../../domain/guest.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
-import type {Failure} from '../../domain/failure.js'
 
 const PREFIX = 'pending tags: '
 

@@ -1,19 +1,18 @@
 import {err, errAsync, ok, ResultAsync, type Result, okAsync} from 'neverthrow'
+import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf, topicOf, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
 import {serialPortIn} from '../../domain/shell/serial-port.js'
 import {beforeKey, type Terminal, type TerminalEnd, type TerminalSize} from '../../domain/shell/terminal.js'
 import {parseOutcome} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {closest} from '../../domain/text/suggest.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
-
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
 import {PromptWatch} from './prompt-watch.js'
-import type {FailureDetails} from '../../domain/failure-details.js'
 
 /** The user's terminal, as a console session uses it. */
 export interface ConsoleStreams {

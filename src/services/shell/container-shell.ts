@@ -1,5 +1,4 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {startTimeout} from '../../domain/time/time-limit.js'

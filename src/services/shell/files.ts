@@ -1,15 +1,15 @@
 import {createHash} from 'node:crypto'
 import {errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {utf8Text} from '../../domain/text/bytes.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {warnOnFailure} from '../../domain/minor-failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {isPlainWord} from '../../domain/text/shell-words.js'
+import {warnOnFailure} from '../../domain/minor-failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {Service} from '../service.js'
+import {utf8Text} from '../../domain/text/bytes.js'
+import {isPlainWord} from '../../domain/text/shell-words.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
-import {AgentService, type CommandEnd} from './agent.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {AgentService, type CommandEnd} from './agent.js'
 
 /**
  * Size of the chunk that one request can send to a VM. After base64 and form encoding, it stays below the 64 KiB limit

@@ -2,8 +2,8 @@ import {stripVTControlCharacters} from 'node:util'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
-import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {withTimeLimit} from '../../domain/time/time-limit.js'
 
 const TIMEOUT_MS = 60_000
 const LOGIN_PROMPT = /^(?!Last )\S+ login:$/

@@ -2,7 +2,6 @@ import {errAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, nameOf, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-
 import {ConsoleRepository} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
 import {notRunning} from './console.js'

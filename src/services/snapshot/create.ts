@@ -2,13 +2,7 @@ import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {
-  describeSnapshot,
-  recurs,
-  snapshotName,
-  type SnapshotSet,
-  type Snapshot,
-} from '../../domain/snapshot/snapshot.js'
+import {guestCommand} from '../../domain/guest/native-command.js'
 import {
   lockObstacle,
   memoryObstacle,
@@ -17,23 +11,29 @@ import {
   templateObstacle,
   unlockCommand,
 } from '../../domain/snapshot/limits.js'
+import {
+  describeSnapshot,
+  recurs,
+  snapshotName,
+  type SnapshotSet,
+  type Snapshot,
+} from '../../domain/snapshot/snapshot.js'
+import type {TaskReport} from '../../domain/task/task.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {ZonedTime} from '../../domain/time/zone.js'
 import {MIB} from '../../domain/units.js'
-import {guestChange} from '../lookup/guests.js'
-import {readSnapshotState, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
-import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
-import {retryIfLocked} from '../operation/repeat.js'
-import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
-import {TaskService} from '../task/tasks.js'
-import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {isTaskStillRunning} from '../operation/wait-options.js'
-import {guestCommand} from '../../domain/guest/native-command.js'
-import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
-import type {TaskReport} from '../../domain/task/task.js'
+import {guestChange} from '../lookup/guests.js'
+import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
+import {retryIfLocked} from '../operation/repeat.js'
+import {isTaskStillRunning} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
+import {readSnapshotState, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 
 const TASKS = {qemu: 'qmsnapshot', lxc: 'vzsnapshot'} as const
 

@@ -1,7 +1,8 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {fail, failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
-import {isGuestConsole} from '../../domain/task/locks.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {guestCommand} from '../../domain/guest/native-command.js'
 import {
   newerThan,
   newestOnly,
@@ -11,22 +12,21 @@ import {
   templateObstacle,
 } from '../../domain/snapshot/limits.js'
 import {findSnapshotByName, type Snapshot} from '../../domain/snapshot/snapshot.js'
-import {guestChange} from '../lookup/guests.js'
-import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
-import {followingMigration} from '../lookup/follow-guest.js'
-import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
-import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-import {PowerService} from '../guest/power.js'
-import {isGuestLockTimeout} from '../../repositories/failure.js'
-import {retryIfLocked} from '../operation/repeat.js'
-import {Service} from '../service.js'
-import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
-import {TaskService} from '../task/tasks.js'
-import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {guestCommand} from '../../domain/guest/native-command.js'
+import {isGuestConsole} from '../../domain/task/locks.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
-import {compact} from '../../domain/compact.js'
+import {PowerService} from '../guest/power.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {guestChange} from '../lookup/guests.js'
+import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
+import {retryIfLocked} from '../operation/repeat.js'
+import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
+import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
 const POLL_MS = 500

@@ -1,12 +1,12 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
-import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import type {Failure} from '../../domain/failure.js'
-import {nameOf, type Guest} from '../../domain/guest.js'
 import {readConfig, readConfigWithSecrets, type ConfigValues} from '../../domain/guest-config/config.js'
+import {nameOf, type Guest} from '../../domain/guest.js'
+import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {followingMigration} from '../lookup/follow-guest.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
-import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** A guest with its snapshots. */

@@ -1,7 +1,11 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {pvesmCommand} from '../../domain/guest/native-command.js'
+import {nodeNotFound} from '../../domain/node/node.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {
   checkNewStorage,
   checkStorageValues,
@@ -11,8 +15,8 @@ import {
   type NewStorage,
   type StorageValues,
 } from '../../domain/storage/new-storage.js'
-import {nodeNotFound} from '../../domain/node/node.js'
 import {releaseOf, storageTypeOf} from '../../domain/storage/types.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {objectionWarning, explainProblem, schemaObjections} from '../../repositories/parameter-errors.js'
@@ -23,11 +27,6 @@ import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {RetentionService} from './retention.js'
 import {StorageService, type StorageReport} from './storages.js'
-
-import type {ClusterResources} from '../../domain/cluster/resources.js'
-import type {StorageDefinition} from '../../domain/storage/definition.js'
-import {homelab, prose} from '../../domain/text/advice.js'
-import {compact} from '../../domain/compact.js'
 
 /** Passwords and keys, which are read only when the change is made. */
 export interface StorageSecrets {

@@ -1,19 +1,19 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
-import {formatRetention, keepsAll, type Retention} from '../../domain/backup/retention.js'
 import {keepsLess, lostBackups, retentionIn} from '../../domain/backup/retention-change.js'
+import {formatRetention, keepsAll, type Retention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestsOfJob, optionText, type BackupJob} from '../../domain/job/job.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {counted} from '../../domain/text/lines.js'
+import {formatDate} from '../../domain/time/format.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
-import {formatDate} from '../../domain/time/format.js'
 
 /** Options of a job or a storage, by their API names. */
 type Options = Readonly<Record<string, unknown>>

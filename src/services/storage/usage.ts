@@ -1,18 +1,18 @@
 import {ok, okAsync, Result, ResultAsync} from 'neverthrow'
-import {defined} from '../../domain/defined.js'
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import type {StorageAccess} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
-import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 import {Service} from '../service.js'
-import type {StorageAccess} from '../../domain/cluster/stalled.js'
-import {compact} from '../../domain/compact.js'
+import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 
 interface VolumeSum {
   readonly count: number

@@ -1,5 +1,5 @@
+import type {FailureReason} from '../../domain/failure-details.js'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
-import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {explainCause, type TaskCause} from '../../domain/task/cause.js'
 import {
@@ -14,10 +14,10 @@ import {
 import type {TaskReport, TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {withoutLongArguments} from '../../domain/text/failed-command.js'
 import {classifyTaskExit} from '../../repositories/failure-from-request.js'
 import {classifyError, type ErrorClassification} from '../../repositories/failure-rules.js'
 import type {WaitOptions} from '../operation/wait-options.js'
-import type {FailureReason} from '../../domain/failure-details.js'
 
 const LOG_LINES_ON_FAILURE = 10
 /**

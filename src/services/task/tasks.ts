@@ -13,10 +13,10 @@ import {
 import {readUpid, type Upid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
 import {awakeTime} from '../../domain/time/clock.js'
+import {workLog} from '../../repositories/work-log.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {workLog} from '../../repositories/work-log.js'
 
 /** Temporary failures of a status request. They do not mean that the task has failed. */
 const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([

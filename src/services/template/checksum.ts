@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-import {checksumIn} from '../../domain/file/checksum-file.js'
-import {SimulatorRepository} from '../../repositories/shell/simulator.js'
-import {Service} from '../service.js'
-import type {Checksum} from '../../domain/file/image.js'
 import type {Failure} from '../../domain/failure.js'
+import {checksumIn} from '../../domain/file/checksum-file.js'
+import type {Checksum} from '../../domain/file/image.js'
 import {type CloudImage, officialImages} from '../../domain/template/image-catalog.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {SimulatorRepository} from '../../repositories/shell/simulator.js'
+import {Service} from '../service.js'
 
 /** Reads the checksums that publishers provide with their images. Each list is downloaded only once. */
 export class PublishedChecksums extends Service {

@@ -1,15 +1,25 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {CreationDefaults} from '../../domain/create/defaults.js'
+import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
 import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import type {Checksum} from '../../domain/file/image.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import type {TaskReport} from '../../domain/task/task.js'
 import {checkRebuildable} from '../../domain/template/carry-over.js'
 import {endOfLifeWarnings, imageNamed, type CloudImage} from '../../domain/template/image-catalog.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
+import {isInFuture} from '../../domain/time/clock.js'
+import {ReleaseGate} from '../access/release.js'
+import type {FinishStep} from '../create/finish.js'
 import {fanOut} from '../operation/fan-out.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
+import {Service} from '../service.js'
 import {requireImport} from './build.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
 import {
@@ -21,18 +31,7 @@ import {
   type PlacedTemplate,
   type MadeTemplate,
 } from './make.js'
-
-import type {CreationDefaults} from '../../domain/create/defaults.js'
-import type {VmHardware} from '../../domain/create/vm-hardware.js'
-import type {Checksum} from '../../domain/file/image.js'
-import type {TaskReport} from '../../domain/task/task.js'
-import {ReleaseGate} from '../access/release.js'
-import type {FinishStep} from '../create/finish.js'
-import {isInFuture} from '../../domain/time/clock.js'
 import {TemplateReplacement, type PreviousTemplate} from './replace.js'
-import {Service} from '../service.js'
-import {hasAgent} from '../../domain/restore-test/boot-watch.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 
 type Config = Readonly<Record<string, unknown>>
 

@@ -2,13 +2,13 @@ import {err, ok, Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
 import {checkNewNames} from '../../domain/create/names.js'
-import {storageOrDefault} from '../../domain/storage/choose.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {naturalOrder} from '../../domain/text/natural-order.js'
+import {storageOrDefault} from '../../domain/storage/choose.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
-import {checkNode} from '../lookup/node.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
 import {importStorage} from '../create/image.js'
+import {checkNode} from '../lookup/node.js'
 
 /** The node of a template, and the nodes that can clone it without copying it first. */
 export interface BuildTarget {

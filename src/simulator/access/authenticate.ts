@@ -1,8 +1,7 @@
 import {isAtLeast} from '../../schema/release.js'
+import type {World} from '../kernel/world.js'
 import {sameText, sha256} from './secrets.js'
 import {isCsrfToken, ticketUser} from './tickets.js'
-
-import type {World} from '../kernel/world.js'
 
 /** The parts of a request that authenticate it. */
 export interface Credentials {

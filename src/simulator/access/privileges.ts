@@ -1,7 +1,6 @@
-import {allPrivileges, builtinRoles, type Release, rolePrivileges} from './roles.js'
-
 import type {AclRecord} from '../kernel/state.js'
 import type {Store} from '../kernel/store.js'
+import {allPrivileges, builtinRoles, type Release, rolePrivileges} from './roles.js'
 
 /** Privilege -> whether it propagates to paths below. */
 export type Privileges = ReadonlyMap<string, boolean>

@@ -1,8 +1,7 @@
-import {existingUser} from './users.js'
-import {passwordMatches} from './secrets.js'
-import {die, paramError, permissionError} from '../kernel/pve-error.js'
-
 import type {Call} from '../kernel/call.js'
+import {die, paramError, permissionError} from '../kernel/pve-error.js'
+import {passwordMatches} from './secrets.js'
+import {existingUser} from './users.js'
 
 /**
  * Changing a user's credentials must be confirmed with the caller's own password, except by `root@pam`. No other user may change

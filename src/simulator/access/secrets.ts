@@ -1,5 +1,4 @@
 import {createHash, createHmac, randomBytes, timingSafeEqual} from 'node:crypto'
-
 import type {TfaEntry} from '../kernel/state.js'
 
 /** SHA-256 of a text, hex. Token secrets and recovery keys are random enough for this alone. */

@@ -1,5 +1,4 @@
 import {createHmac} from 'node:crypto'
-
 import {sameText} from './secrets.js'
 
 /**

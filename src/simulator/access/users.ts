@@ -1,5 +1,4 @@
 import {die} from '../kernel/pve-error.js'
-
 import type {AclRecord, UserRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 

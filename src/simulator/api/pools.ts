@@ -1,12 +1,11 @@
 import {removeAcl, savedText} from '../access/users.js'
 import {underLock} from '../config/sections.js'
+import type {Call, Routes} from '../kernel/call.js'
 import {die, type Json} from '../kernel/pve-error.js'
+import type {PoolRecord} from '../kernel/state.js'
 import {Figures, isEnabledOn} from '../views/node-figures.js'
 import {modifyPrivileges} from './access/acl.js'
 import {guestEntry, storageEntry} from './cluster/resources.js'
-
-import type {Call, Routes} from '../kernel/call.js'
-import type {PoolRecord} from '../kernel/state.js'
 
 /** Pools are addressed by path, which does not work for nested ones, or by the parameter `poolid`. */
 export const poolsRoutes: Routes = {

@@ -1,9 +1,8 @@
+import {splitAuthuser} from '../access/privileges.js'
 import {Download, type Call, type Routes} from '../kernel/call.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
-import {parseUpid} from '../kernel/upid.js'
-import {splitAuthuser} from '../access/privileges.js'
-
 import type {TaskRecord} from '../kernel/state.js'
+import {parseUpid} from '../kernel/upid.js'
 
 const DEFAULT_LIMIT = 50
 /** Number of finished tasks of each node in `/cluster/tasks`. */

@@ -1,16 +1,15 @@
 import {isAtLeast} from '../../schema/release.js'
-import {checkReadable} from '../backup/damage.js'
 import {configText} from '../backup/config-text.js'
+import {checkReadable} from '../backup/damage.js'
 import {checkOptionRights, checkSelection, jobOptions} from '../backup/job-options.js'
 import {startBackup} from '../backup/vzdump.js'
 import {backupContents} from '../guest/backup-contents.js'
+import type {Call, Routes} from '../kernel/call.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
 import {checkActivation} from '../storage/activation.js'
 import {parseVolumeName, contentDirectory} from '../storage/volume-name.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
-
-import type {Call, Routes} from '../kernel/call.js'
 
 const PATH = '/nodes/{node}/vzdump'
 

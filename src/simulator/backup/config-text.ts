@@ -1,5 +1,4 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
-
 import {rawLxcLines, type BackupContents} from '../guest/backup-contents.js'
 
 /** The configuration file in a backup: description, options by name, then the original volume of each disk. */

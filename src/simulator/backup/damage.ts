@@ -1,8 +1,7 @@
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
-import {storageConfig} from '../storage/volumes.js'
-
 import type {World} from '../kernel/world.js'
+import {storageConfig} from '../storage/volumes.js'
 
 /**
  * Checks that the configuration in a backup can be read. It comes first, so most damage does not affect it.

@@ -1,10 +1,9 @@
 import {die, errorText, PveError} from '../kernel/pve-error.js'
+import type {StorageRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {checkActivation} from '../storage/activation.js'
 import {contentDirectory} from '../storage/volume-name.js'
 import {hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
-
-import type {StorageRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 import type {JobOptions} from './job-options.js'
 
 /** Where a backup job stores its archives. */

@@ -1,22 +1,21 @@
-import {withLostChunk} from './damage.js'
 import {GIB, MIB} from '../../domain/units.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
+import {asWritten} from '../guest/identity.js'
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {hasRoom} from '../storage/files.js'
 import {checkLeftoverSnapshot} from '../storage/stray-snapshots.js'
 import {findVolume, volumeSupports} from '../storage/volumes.js'
 import {archiveName, isServer, measure, newArchive, type ArchiveTarget} from './archive.js'
-import {checkRootSquash, failForSpace} from './write-failures.js'
+import {withLostChunk} from './damage.js'
 import {guestVolumes, type GuestVolume} from './guest-volumes.js'
 import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
 import {duration, logTime} from './local-time.js'
 import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.js'
 import {restoreRun, saveDisks, saveFiles, totalsLine, type Backup, type Disk} from './save-disks.js'
-import {asWritten} from '../guest/identity.js'
-
-import type {World} from '../kernel/world.js'
+import {checkRootSquash, failForSpace} from './write-failures.js'
 
 interface Dump extends Backup, ArchiveTarget {
   /** The user who started the job. */

@@ -1,4 +1,5 @@
 /** Browses and downloads the files in a backup on a backup server (PVE/API2/Storage/FileRestore.pm). */
+
 import {backupContents} from '../guest/backup-contents.js'
 import {Download, type Call} from '../kernel/call.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'

@@ -1,5 +1,4 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 
 /** A volume of a guest, and whether it is included in backups. */

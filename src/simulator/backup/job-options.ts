@@ -1,14 +1,13 @@
 import {listItems} from '../../domain/text/lines.js'
 import {propertyObject} from '../config/sections.js'
-import {die, paramError, PveError} from '../kernel/pve-error.js'
-import {fromMaxfiles} from './retention.js'
-import {type KeepOptions, parseKeep} from './prune.js'
 import {hasIdentities, identityIn} from '../guest/identity.js'
-
 import type {Call, Params} from '../kernel/call.js'
+import {die, paramError, PveError} from '../kernel/pve-error.js'
 import type {GuestRecord, PropertyRecord, StorageRecord} from '../kernel/state.js'
 import type {Store} from '../kernel/store.js'
 import type {World} from '../kernel/world.js'
+import {type KeepOptions, parseKeep} from './prune.js'
+import {fromMaxfiles} from './retention.js'
 
 /** Options of a backup job, planned or running, as Proxmox VE stores them. */
 export type JobOptions = {readonly [option: string]: PropertyRecord[string]}

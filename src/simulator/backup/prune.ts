@@ -1,6 +1,5 @@
-import {isoWeek, localTime} from './local-time.js'
-
 import type {ZonedTime} from '../../domain/time/zone.js'
+import {isoWeek, localTime} from './local-time.js'
 
 type PruneMark = 'keep' | 'protected' | 'remove' | 'renamed'
 

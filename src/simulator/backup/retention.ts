@@ -1,11 +1,10 @@
-import {volumeKey, type PropertyRecord, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
 import {die} from '../kernel/pve-error.js'
+import {volumeKey, type PropertyRecord, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {requireDeletePrivilege} from '../storage/access.js'
 import {checkActivation} from '../storage/activation.js'
 import {freeVolume, hasContent, volumesOn} from '../storage/volumes.js'
 import {type KeepOptions, parseKeep, type PruneCandidate, pruneMarks} from './prune.js'
-
-import type {World} from '../kernel/world.js'
 
 const STANDARD_NAME =
   /:backup\/vzdump-(lxc|openvz|qemu)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\.(?:tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/

@@ -1,14 +1,12 @@
 import {randomUUID} from 'node:crypto'
-
 import {MIB} from '../../domain/units.js'
 import {isTemplate, withOptions} from '../guest/guests.js'
 import {newRun} from '../guest/power.js'
+import type {GuestRecord} from '../kernel/state.js'
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
 import {setRun} from '../qemu/power.js'
 import {qmpStatus} from '../views/guest-status.js'
-
-import type {GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
-import type {Task} from '../kernel/tasks.js'
 import type {JobOptions} from './job-options.js'
 
 /** Speeds in bytes per second. Holes are only skipped; data is read, compressed and written. */

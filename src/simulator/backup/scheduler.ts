@@ -1,9 +1,8 @@
 import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import {zonedNextRun} from '../../domain/time/zoned-run.js'
-import {startBackup} from './vzdump.js'
-
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {startBackup} from './vzdump.js'
 
 /** How often the nodes check whether a job is due. */
 const ROUND_SECONDS = 60

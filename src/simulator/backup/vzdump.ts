@@ -1,12 +1,11 @@
 import {die, errorText, permissionError} from '../kernel/pve-error.js'
+import type {PropertyRecord} from '../kernel/state.js'
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
 import {openDestination} from './destination.js'
 import {dumpGuest} from './dump-guest.js'
 import {idsIn, type JobOptions, recordText, selectedVmids} from './job-options.js'
 import {logTime} from './local-time.js'
-
-import type {PropertyRecord} from '../kernel/state.js'
-import type {Task} from '../kernel/tasks.js'
-import type {World} from '../kernel/world.js'
 
 /** How many minutes a job waits for the previous one. */
 const LOCK_MINUTES = 180

@@ -1,8 +1,6 @@
 import {extname} from 'node:path'
-
 import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'

@@ -1,16 +1,15 @@
 import {guestLabel} from '../guest/guests.js'
 import {Call, type ParamValue} from '../kernel/call.js'
 import {die, errorText} from '../kernel/pve-error.js'
-import {migrateContainer} from '../migration/migrate-container.js'
-import {startContainer, stopContainer} from '../lxc/power.js'
-import {hibernateVm} from '../qemu/hibernate.js'
-import {migrateQemu} from '../migration/migrate-vm.js'
-import {vmPrecondition} from '../migration/vm-precondition.js'
-import {startVm, stopVm} from '../qemu/power.js'
-import {guestGroups, startsWithNode, startup} from './guest-list.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
+import {startContainer, stopContainer} from '../lxc/power.js'
+import {migrateContainer} from '../migration/migrate-container.js'
+import {migrateQemu} from '../migration/migrate-vm.js'
+import {vmPrecondition} from '../migration/vm-precondition.js'
+import {hibernateVm} from '../qemu/hibernate.js'
+import {startVm, stopVm} from '../qemu/power.js'
+import {guestGroups, startsWithNode, startup} from './guest-list.js'
 
 const SHUTDOWN_SECONDS = 180
 const QUORUM_POLL_SECONDS = 1

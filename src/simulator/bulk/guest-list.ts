@@ -1,9 +1,8 @@
-import {isHaManaged} from '../guest/ha-request.js'
-import {isTemplate} from '../guest/guests.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import {permissionError} from '../kernel/pve-error.js'
-
+import {isTemplate} from '../guest/guests.js'
+import {isHaManaged} from '../guest/ha-request.js'
 import type {Call} from '../kernel/call.js'
+import {permissionError} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 
 /** Order of guests without a startup order, which come last. */

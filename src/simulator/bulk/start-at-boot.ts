@@ -1,7 +1,6 @@
 import {Call} from '../kernel/call.js'
-import {startAll} from './bulk-actions.js'
-
 import type {World} from '../kernel/world.js'
+import {startAll} from './bulk-actions.js'
 
 /** Starts the guests of a node after it has booted, like the service pve-guests. */
 export function startGuestsAtBoot(world: World): void {

@@ -1,7 +1,6 @@
+import type {Call} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
 import {underLock} from './sections.js'
-
-import type {Call} from '../kernel/call.js'
 
 /** How long a node without quorum tries to get a lock of the cluster (docs/proxmox/cluster.md, "Quorum loss"). */
 const LOCK_SECONDS = 9

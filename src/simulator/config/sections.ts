@@ -1,9 +1,7 @@
 import {createHash} from 'node:crypto'
-
 import {isTrueWord, parsePropertyString} from '../../domain/text/property-string.js'
-import {die, PveError, type Json} from '../kernel/pve-error.js'
-
 import type {Params} from '../kernel/call.js'
+import {die, PveError, type Json} from '../kernel/pve-error.js'
 import type {PropertyRecord} from '../kernel/state.js'
 
 /** Runs an action that Proxmox VE runs while a file is locked. Errors get a prefix, and always have status 500. */

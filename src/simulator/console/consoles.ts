@@ -1,5 +1,4 @@
 import {LocalPorts} from './local-ports.js'
-
 import type {Tty} from './tty.js'
 
 /** The open consoles of a cluster. They end with the process. */

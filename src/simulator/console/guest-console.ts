@@ -1,22 +1,21 @@
 import {STATUS_PREFIX, STATUS_REPEAT_SECONDS} from '../../domain/guest-config/seed-status.js'
 import {loadGuest} from '../guest/guests.js'
+import type {Call, Routes} from '../kernel/call.js'
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {parseProperties} from '../qemu/config/property-string.js'
-import {BROKEN} from '../system/named-scripts.js'
 import {bootState, networkSecondsLeft} from '../system/boot.js'
 import {attachedSeed} from '../system/cloud-init/run.js'
 import {seedStatus} from '../system/cloud-init/status.js'
 import {guestMachine} from '../system/machines.js'
+import {BROKEN} from '../system/named-scripts.js'
 import {guestLimits} from '../views/guest-figures.js'
 import {getty, untilHangup} from './login-shell.js'
 import {joinConsole, openScreen, openTerminal, placeOf, spiceAnswer, vncAnswer} from './open-console.js'
 import {rootShell} from './root-shell.js'
+import type {Seat} from './term-proxy.js'
 import {Tty} from './tty.js'
 import {vmScreen} from './vm-screen.js'
-
-import type {Call, Routes} from '../kernel/call.js'
-import type {GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
-import type {Seat} from './term-proxy.js'
 
 type GuestType = GuestRecord['type']
 

@@ -1,5 +1,4 @@
 import {duplexPair, type Duplex} from 'node:stream'
-
 import {die} from '../kernel/pve-error.js'
 
 const FIRST_PORT = 5900

@@ -1,14 +1,12 @@
 import {createHmac} from 'node:crypto'
-
+import type {Duplex} from 'node:stream'
 import {isAtLeast} from '../../schema/release.js'
+import type {Call} from '../kernel/call.js'
 import {die, PveError, type Json} from '../kernel/pve-error.js'
+import type {Task} from '../kernel/tasks.js'
 import {asCommand, serveTerminal, type Seat} from './term-proxy.js'
 import {isConsoleTicket, makeConsoleTicket} from './ticket.js'
 import {serveVnc} from './vnc-server.js'
-
-import type {Duplex} from 'node:stream'
-import type {Call} from '../kernel/call.js'
-import type {Task} from '../kernel/tasks.js'
 
 /** How long a worker waits for a client. */
 const CONNECT_SECONDS = 10

@@ -1,5 +1,4 @@
 import {type CommandResult, failed, type Machine, NotSimulated, runInShell, type Shell} from '../system/shell.js'
-
 import type {Tty} from './tty.js'
 
 /** Bash switches bracketed paste on while it reads a line. */

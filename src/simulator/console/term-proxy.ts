@@ -1,13 +1,12 @@
+import type {Duplex} from 'node:stream'
 import {isAtLeast} from '../../schema/release.js'
 import {userRefusal} from '../access/authenticate.js'
 import {splitAuthuser} from '../access/privileges.js'
 import {die} from '../kernel/pve-error.js'
-import {TermMessages} from './term-messages.js'
-import {isConsoleTicket} from './ticket.js'
-
-import type {Duplex} from 'node:stream'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {TermMessages} from './term-messages.js'
+import {isConsoleTicket} from './ticket.js'
 import type {Tty} from './tty.js'
 
 const TICKET_SECONDS = 10

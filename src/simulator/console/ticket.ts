@@ -1,8 +1,6 @@
 import {createHmac} from 'node:crypto'
-
 import {isAtLeast} from '../../schema/release.js'
 import {sameText} from '../access/secrets.js'
-
 import type {World} from '../kernel/world.js'
 
 /** How long a ticket is valid, and how far in the future it may have been signed. */

@@ -1,8 +1,7 @@
+import type {Call} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
 import {parseProperties} from '../qemu/config/property-string.js'
 import {guestLimits} from '../views/guest-figures.js'
-
-import type {Call} from '../kernel/call.js'
 
 const BOOT_FAILURE = [
   'SeaBIOS',

@@ -1,10 +1,8 @@
 import {randomBytes} from 'node:crypto'
-
+import type {Duplex} from 'node:stream'
 import {ByteReader} from '../../domain/shell/byte-reader.js'
 import {vncResponse} from '../../domain/shell/vnc-auth.js'
 import {drawText, HEIGHT, WIDTH} from './text-screen.js'
-
-import type {Duplex} from 'node:stream'
 
 const VERSION = 'RFB 003.008\n'
 const VNC_AUTHENTICATION = 2

@@ -1,12 +1,10 @@
 import {randomBytes} from 'node:crypto'
-
+import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {AGENT_COMMANDS} from '../qemu/agent/commands.js'
 import {Figures, isEnabledOn, isShared} from '../views/node-figures.js'
 import {type ClusterFault, FaultError} from './fault.js'
 import {bringOnline, hang, mount, stopNfsd, storageOfType, takeOffline, unmount} from './storage-faults.js'
-
-import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** The parts of the simulator outside the cluster's state that faults can change. */
 export interface FaultGround {

@@ -1,8 +1,6 @@
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-
 import type {BackupDamage, FaultKind, FaultSpec, Moment} from './fault.js'
 
 /** The options of all kinds of faults on the command line; `KINDS` lists those of each kind. */

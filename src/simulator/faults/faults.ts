@@ -1,7 +1,10 @@
 import {jsonOf} from '../../domain/unknown-value.js'
-import {changeSystem} from '../system/disk.js'
 import {apiFailure, type Answer, success} from '../http/answer.js'
+import type {InterferedRequest, Interruption} from '../http/server.js'
 import {type Json, PveError} from '../kernel/pve-error.js'
+import type {TaskFault, TaskStart} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
+import {changeSystem} from '../system/disk.js'
 import {applyFault, expireTickets, type FaultGround, nodeOf, undoFault, resumePvestatd} from './cluster-faults.js'
 import {
   type ActiveFault,
@@ -14,10 +17,6 @@ import {
 } from './fault.js'
 import {pathPattern} from './path-pattern.js'
 import {damageBackup, verifyBackups} from './storage-faults.js'
-
-import type {InterferedRequest, Interruption} from '../http/server.js'
-import type {TaskFault, TaskStart} from '../kernel/tasks.js'
-import type {World} from '../kernel/world.js'
 
 /** Default messages of each status. */
 const TEXTS: Readonly<Record<number, string>> = {

@@ -1,8 +1,7 @@
 import {type StorageRecord, volumeKey} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {isEnabledOn} from '../views/node-figures.js'
 import {FaultError, type FaultEvent} from './fault.js'
-
-import type {World} from '../kernel/world.js'
 
 /** How much of an archive is left after each kind of damage. */
 const REMAINING_SHARE = {truncated: 0.1, 'bit-flip': 1, empty: 0}

@@ -1,5 +1,4 @@
 import {createHash} from 'node:crypto'
-
 import type {Json} from '../kernel/pve-error.js'
 import type {FirewallRecord, PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'

@@ -1,10 +1,9 @@
 import {PROTOCOLS} from '../../schema/network-services.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
-import {findAlias, type FirewallScope, hasIpset} from './config.js'
-import {macroName, MACROS} from './macros.js'
-
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {findAlias, type FirewallScope, hasIpset} from './config.js'
+import {macroName, MACROS} from './macros.js'
 
 /** The options of a rule. */
 const RULE_KEYS = [

@@ -1,8 +1,7 @@
-import {evaluatePermission} from './permissions.js'
 import {validateParameters} from '../../schema/validate.js'
 import {PveError} from '../kernel/pve-error.js'
-
 import type {FrontDoor} from '../kernel/router.js'
+import {evaluatePermission} from './permissions.js'
 
 /** The checks before every handler, which use only the API description. */
 export const frontDoorChecks: FrontDoor = {

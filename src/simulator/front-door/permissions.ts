@@ -1,6 +1,6 @@
-import type {PermissionCheck, PermissionSchema} from '../../schema/schema.js'
 import {splitList} from '../../schema/format-check.js'
 import {userId as userIdProblem} from '../../schema/formats-access.js'
+import type {PermissionCheck, PermissionSchema} from '../../schema/schema.js'
 
 /** The data that permission checks need. Nothing here throws: an unknown user or group has no privileges. */
 export interface PermissionContext {

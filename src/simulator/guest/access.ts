@@ -1,10 +1,9 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
+import type {Call} from '../kernel/call.js'
 import {die, permissionError} from '../kernel/pve-error.js'
+import type {GuestConfig} from '../kernel/state.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
 import {splitVolid} from '../storage/volume-name.js'
-
-import type {Call} from '../kernel/call.js'
-import type {GuestConfig} from '../kernel/state.js'
 
 /**
  * Checks privileges on a guest, or on its pool while the guest is being created in one.

@@ -1,11 +1,9 @@
 import {createHash} from 'node:crypto'
-
 import {die} from '../kernel/pve-error.js'
-import {vmidRefusal} from './next-id.js'
-import {asWritten} from './identity.js'
-
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {asWritten} from './identity.js'
+import {vmidRefusal} from './next-id.js'
 
 export type GuestType = GuestRecord['type']
 

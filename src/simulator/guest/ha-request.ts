@@ -1,8 +1,8 @@
 import {isAtLeast} from '../../schema/release.js'
+import {queueCommand} from '../ha/resources.js'
 import type {Call} from '../kernel/call.js'
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
-import {queueCommand} from '../ha/resources.js'
 import {guestLabel, type GuestType} from './guests.js'
 
 /** How long the HA manager's command needs to queue a request. */

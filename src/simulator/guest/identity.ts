@@ -1,11 +1,10 @@
 /** The `uid` and `rtime` in a guest's `meta`, since release 9.3 (docs/proxmox/backups.md, "Guest identity"). */
-import {createHash, randomUUID} from 'node:crypto'
 
+import {createHash, randomUUID} from 'node:crypto'
 import {formatPropertyString, parsePropertyString} from '../../domain/text/property-string.js'
 import {isAtLeast} from '../../schema/release.js'
-import {die, paramError} from '../kernel/pve-error.js'
-
 import type {Call} from '../kernel/call.js'
+import {die, paramError} from '../kernel/pve-error.js'
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 

@@ -1,5 +1,4 @@
 import {randomBytes} from 'node:crypto'
-
 import type {World} from '../kernel/world.js'
 
 /** An unused MAC address with the cluster's prefix. */

@@ -1,6 +1,5 @@
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-
 import type {World} from '../kernel/world.js'
 
 const TRUE = /^(?:1|on|yes|true)$/i

@@ -1,8 +1,7 @@
-import {configDigest, withOptions} from './guests.js'
-
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {configDigest, withOptions} from './guests.js'
 
 type Entry = {[key: string]: Json}
 

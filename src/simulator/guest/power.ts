@@ -1,11 +1,10 @@
-import {paramError} from '../kernel/pve-error.js'
-import {isZoneOn} from '../network/sdn-state.js'
-import {isHaManaged} from './ha-request.js'
-
 import type {Call} from '../kernel/call.js'
+import {paramError} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {isZoneOn} from '../network/sdn-state.js'
+import {isHaManaged} from './ha-request.js'
 
 /** Default time limit of a shutdown, in seconds. */
 const SHUTDOWN_SECONDS = 60

@@ -1,10 +1,9 @@
 import {die, type Json} from '../kernel/pve-error.js'
+import type {GuestConfig, GuestRecord, SnapshotRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {DISK_KEY, volumeOf} from '../views/disks.js'
 import {checkLock, configDigest, guestLabel, isTemplate, withOptions} from './guests.js'
 import {keepingIdentity} from './identity.js'
-
-import type {GuestConfig, GuestRecord, SnapshotRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** Options that snapshots do not save, because they describe the current state. */
 const NOT_SAVED = /^(?:description|lock|snapstate|snaptime|unused\d+|vmstate)$/

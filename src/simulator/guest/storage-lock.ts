@@ -1,8 +1,7 @@
 import {die} from '../kernel/pve-error.js'
-import {isShared} from '../views/node-figures.js'
-
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {isShared} from '../views/node-figures.js'
 
 /** How often a node tries to get a lock of the cluster, once a second. */
 const ATTEMPTS = 9

@@ -1,7 +1,6 @@
 import {listItems} from '../../domain/text/lines.js'
-import {permissionError} from '../kernel/pve-error.js'
-
 import type {Call} from '../kernel/call.js'
+import {permissionError} from '../kernel/pve-error.js'
 import type {World} from '../kernel/world.js'
 
 /** Normalizes tags: without duplicates, separated by `;`, and by default sorted and in lower case. */

@@ -1,5 +1,4 @@
 import {Call, type Params, type Routes} from '../kernel/call.js'
-
 import type {World} from '../kernel/world.js'
 import type {LrmRecord, LrmResult, ServiceRecord} from './records.js'
 import {resources, type Resource} from './resources.js'

@@ -1,10 +1,8 @@
 import {randomBytes} from 'node:crypto'
-
-import {chooseNode, companionsOf} from './placement.js'
-import {resources, type Resource} from './resources.js'
-
 import type {World} from '../kernel/world.js'
+import {chooseNode, companionsOf} from './placement.js'
 import type {ManagerRecord, NodeState, ServiceRecord} from './records.js'
+import {resources, type Resource} from './resources.js'
 
 /** After how many seconds without a status a node has to be fenced. */
 const FENCE_AFTER = 60

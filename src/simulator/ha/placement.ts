@@ -1,9 +1,9 @@
-import {isAtLeast} from '../../schema/release.js'
-import {otherNodes, readNodePriorities} from '../../domain/placement/ha-rules.js'
-import type {Resource} from './resources.js'
-import type {ServiceRecord} from './records.js'
-import type {World} from '../kernel/world.js'
 import {compact} from '../../domain/compact.js'
+import {otherNodes, readNodePriorities} from '../../domain/placement/ha-rules.js'
+import {isAtLeast} from '../../schema/release.js'
+import type {World} from '../kernel/world.js'
+import type {ServiceRecord} from './records.js'
+import type {Resource} from './resources.js'
 
 /** The preferred nodes of a service by priority, and whether it may run on others. */
 interface Wish {

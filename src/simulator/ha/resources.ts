@@ -1,6 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
-
 import type {GuestRecord, PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 import type {} from './records.js'

@@ -1,8 +1,7 @@
-import {LocalManagers} from './local-manager.js'
-import {managerRound} from './manager.js'
-
 import type {Routes} from '../kernel/call.js'
 import type {World} from '../kernel/world.js'
+import {LocalManagers} from './local-manager.js'
+import {managerRound} from './manager.js'
 
 /** Seconds between the rounds of the local resource managers. The master runs in every second one. */
 const ROUND_SECONDS = 5

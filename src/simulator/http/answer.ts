@@ -1,11 +1,9 @@
 import {gzipSync} from 'node:zlib'
-
-import type {ProxyError, ApiResult} from '../kernel/router.js'
+import type {PveVersion} from '../../schema/release.js'
 import {Download} from '../kernel/call.js'
 import {errorText, PveError, type Json} from '../kernel/pve-error.js'
+import type {ProxyError, ApiResult} from '../kernel/router.js'
 import {HttpError} from './body.js'
-
-import type {PveVersion} from '../../schema/release.js'
 
 /** An HTTP response, independent of its connection. */
 export interface Answer {

@@ -1,6 +1,5 @@
 import {existsSync, mkdirSync, readFileSync, renameSync, writeFileSync} from 'node:fs'
 import {join} from 'node:path'
-
 import {selfSignedCertificate, type Certificate} from '../../domain/access/certificate.js'
 import {SIMULATOR_ORGANIZATION} from '../../domain/shell/simulator-identity.js'
 

@@ -1,10 +1,8 @@
 import {createHash, type Hash, randomBytes} from 'node:crypto'
-
-import {HEAD_BYTES} from '../import/ovf.js'
-import {HttpError} from './body.js'
-
 import type {IncomingMessage} from 'node:http'
+import {HEAD_BYTES} from '../import/ovf.js'
 import type {Upload} from '../kernel/call.js'
+import {HttpError} from './body.js'
 
 /** Fields in their required order (docs/proxmox/files.md, "Uploads"). */
 const FIELDS = ['content', 'checksum-algorithm', 'checksum']

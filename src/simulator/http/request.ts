@@ -1,5 +1,4 @@
 import type {IncomingMessage} from 'node:http'
-
 import {HttpError} from './body.js'
 
 const MAX_HEADERS = 64

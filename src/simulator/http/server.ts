@@ -1,22 +1,20 @@
 import http from 'node:http'
 import https from 'node:https'
 import net from 'node:net'
-
+import type {Duplex} from 'node:stream'
+import type {Certificate} from '../../domain/access/certificate.js'
+import type {SchemaMatch} from '../../schema/schema.js'
 import {authenticate, AuthenticationError} from '../access/authenticate.js'
+import type {Upload, Download} from '../kernel/call.js'
 import {PveError} from '../kernel/pve-error.js'
 import {ProxyError, type ApiResult, type Router} from '../kernel/router.js'
+import type {World} from '../kernel/world.js'
 import {answerHostRequest, HOSTS_PATH} from '../system/hosts.js'
 import {apiFailure, type Answer, type AnswerTexts, encode, type Format, refusal, statusText, success} from './answer.js'
 import {decodeBody, decodeForm, HttpError, type RawParameters} from './body.js'
 import {receiveUpload} from './multipart.js'
 import {type Address, checkProtocol, decodePath, hasBody, readBody, splitAddress, splitOnce} from './request.js'
 import {handshakeRefusal, openWebsocket} from './websocket.js'
-
-import type {Duplex} from 'node:stream'
-import type {SchemaMatch} from '../../schema/schema.js'
-import type {Upload, Download} from '../kernel/call.js'
-import type {World} from '../kernel/world.js'
-import type {Certificate} from '../../domain/access/certificate.js'
 
 const IDLE_MS = 5000
 const MAX_BODY = 512 * 1024

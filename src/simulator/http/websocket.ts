@@ -1,5 +1,4 @@
 import {createHash} from 'node:crypto'
-
 import type {IncomingHttpHeaders} from 'node:http'
 import type {Duplex} from 'node:stream'
 

@@ -1,6 +1,5 @@
 import {hashPassword, passwordMatches} from '../access/secrets.js'
 import {die} from '../kernel/pve-error.js'
-
 import type {StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 

@@ -1,9 +1,8 @@
 import {die} from '../kernel/pve-error.js'
-import {driveName, esxiVms, vmxName, type EsxiVm} from './esxi-host.js'
-import {addUefi, dnsCharacters, type ImportMetadata} from './metadata.js'
-
 import type {StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {driveName, esxiVms, vmxName, type EsxiVm} from './esxi-host.js'
+import {addUefi, dnsCharacters, type ImportMetadata} from './metadata.js'
 
 /**
  * Describes a VM of an `esxi` storage (docs/proxmox/files.md, "Importing VMs").

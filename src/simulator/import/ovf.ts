@@ -1,10 +1,9 @@
+import type {Document, Element} from '@xmldom/xmldom'
+import {compact} from '../../domain/compact.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
-import {addUefi, dnsCharacters, type ImportMetadata} from './metadata.js'
-
-import type {Document, Element} from '@xmldom/xmldom'
 import type {VolumeRecord} from '../kernel/state.js'
-import {compact} from '../../domain/compact.js'
+import {addUefi, dnsCharacters, type ImportMetadata} from './metadata.js'
 
 /** How many bytes at the start of an uploaded or downloaded file are searched for a descriptor. */
 export const HEAD_BYTES = 1024 ** 2

@@ -1,16 +1,15 @@
+import type {Call} from '../kernel/call.js'
 import {die, paramError} from '../kernel/pve-error.js'
+import type {StorageRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {checkActivation} from '../storage/activation.js'
 import {storageType} from '../storage/types.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
 import {findVolume, hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {esxiDiskSize} from './esxi-host.js'
 import {esxiMetadata} from './esxi-metadata.js'
-import {ovfMetadata} from './ovf.js'
-
-import type {Call} from '../kernel/call.js'
-import type {StorageRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 import type {ImportMetadata} from './metadata.js'
+import {ovfMetadata} from './ovf.js'
 
 /** A disk that is not a volume of its own: one on an ESXi host, or in an OVA file. Sizes are in bytes. */
 interface ForeignDisk {

@@ -1,10 +1,8 @@
 import http from 'node:http'
-
+import type {AddressInfo} from 'node:net'
 import {jsonOf} from '../../domain/unknown-value.js'
 import {sameText} from '../access/secrets.js'
 import {FaultError, type FaultSpec} from '../faults/fault.js'
-
-import type {AddressInfo} from 'node:net'
 
 /** A command for a running simulator, sent by the same user on the same computer. */
 export type ControlRequest =

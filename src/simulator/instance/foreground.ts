@@ -1,6 +1,5 @@
 import {pid} from 'node:process'
 import {ResultAsync} from 'neverthrow'
-
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {homelab} from '../../domain/text/advice.js'
 import {type InstanceRequest, prepareInstance} from './instance.js'

@@ -5,15 +5,13 @@ import {execPath, kill} from 'node:process'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {fileURLToPath, pathToFileURL} from 'node:url'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
-
 import {defined} from '../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
+import type {ActiveFault} from '../faults/fault.js'
 import {defaultRelease, findFixture} from '../fixtures/load.js'
 import {askControl, type ControlRequest, type ControlSuccess} from './control.js'
 import {InstanceFiles, type InstanceOptions, type InstanceRecord} from './instance-files.js'
-
-import type {ActiveFault} from '../faults/fault.js'
 
 const DEFAULTS: Omit<InstanceOptions, 'pveVersion'> = {fixture: 'demo', speed: 1, port: 0, offline: []}
 const NAME = /^[A-Za-z0-9][\w.-]{0,62}$/

@@ -1,8 +1,6 @@
 import {randomBytes} from 'node:crypto'
-
 import {startSimulator, type Simulator} from '../start-simulator.js'
 import {type ControlReply, type ControlRequest, openControl} from './control.js'
-
 import type {InstanceFiles, InstanceOptions, InstanceRecord} from './instance-files.js'
 
 /** A simulator that runs in this process and accepts commands from others. */

@@ -1,7 +1,6 @@
+import type {HttpMethod} from '../../schema/schema.js'
 import {splitAuthuser} from '../access/privileges.js'
 import {type Json, permissionError} from './pve-error.js'
-
-import type {HttpMethod} from '../../schema/schema.js'
 import type {TaskBody} from './tasks.js'
 import type {World} from './world.js'
 

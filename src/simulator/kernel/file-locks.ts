@@ -1,6 +1,5 @@
-import {PveError} from './pve-error.js'
-
 import type {Clock, Timer} from './clock.js'
+import {PveError} from './pve-error.js'
 import type {Task} from './tasks.js'
 
 interface Waiter {

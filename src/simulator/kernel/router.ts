@@ -1,7 +1,6 @@
+import type {MethodSchema, SchemaMatch} from '../../schema/schema.js'
 import {Call, type Download, type Handler, type ParamValue, type Routes, type Upload} from './call.js'
 import {type Json, paramError, permissionError, PveError} from './pve-error.js'
-
-import type {MethodSchema, SchemaMatch} from '../../schema/schema.js'
 import type {World} from './world.js'
 
 /** Parameters as the client sent them: repeated keys are arrays, and JSON bodies may contain other types. */

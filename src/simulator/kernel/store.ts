@@ -1,5 +1,4 @@
 import {applyChange, type Change, type Journal, type Loaded, openJournal, type Snapshot} from './journal.js'
-
 import type {State} from './state.js'
 
 /** Size at which the journal is merged into a new snapshot. */

@@ -1,9 +1,8 @@
-import {errorText, PveError} from './pve-error.js'
-import {formatUpid} from './upid.js'
-
 import type {Clock, Timer, Wait} from './clock.js'
+import {errorText, PveError} from './pve-error.js'
 import type {TaskRecord} from './state.js'
 import type {Store} from './store.js'
+import {formatUpid} from './upid.js'
 
 /** The interface for the body of a task. Log lines are written to disk one by one. */
 export interface Task {

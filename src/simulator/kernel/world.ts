@@ -1,15 +1,14 @@
+import type {Schema} from '../../schema/schema.js'
 import {Access} from '../access/privileges.js'
-import {Broadcasts} from './broadcasts.js'
 import {Consoles} from '../console/consoles.js'
+import type {GuestSystem} from '../qemu/agent/guest-system.js'
+import {Broadcasts} from './broadcasts.js'
 import {Clock, type ClockMode} from './clock.js'
 import {FileLocks} from './file-locks.js'
 import {die} from './pve-error.js'
+import type {MetaRecord, NodeRecord} from './state.js'
 import {Store} from './store.js'
 import {Tasks} from './tasks.js'
-
-import type {Schema} from '../../schema/schema.js'
-import type {GuestSystem} from '../qemu/agent/guest-system.js'
-import type {MetaRecord, NodeRecord} from './state.js'
 
 /** How long other nodes need to notice that a node is gone, and that it is back (docs/proxmox/cluster.md, "Quorum loss"). */
 const LOSS_SECONDS = 8

@@ -1,11 +1,10 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import {checkTags} from '../guest/tags.js'
-import {permissionError} from '../kernel/pve-error.js'
 import {checkBridgeAccess, checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
-import {NEW_DISK, parseMountPoint} from './mount-points.js'
-
+import {checkTags} from '../guest/tags.js'
 import type {Call} from '../kernel/call.js'
+import {permissionError} from '../kernel/pve-error.js'
 import type {GuestConfig} from '../kernel/state.js'
+import {NEW_DISK, parseMountPoint} from './mount-points.js'
 
 interface OptionChange {
   readonly vmid: number

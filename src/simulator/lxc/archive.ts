@@ -1,13 +1,12 @@
 import {MIB} from '../../domain/units.js'
 import {damageLine} from '../backup/damage.js'
 import {die, type Json} from '../kernel/pve-error.js'
-import {checkActivation} from '../storage/activation.js'
-import {volumePath} from '../storage/volume-path.js'
-import {findVolume, storageOnNode} from '../storage/volumes.js'
-
 import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {checkActivation} from '../storage/activation.js'
 import type {ImageConfig} from '../storage/registry.js'
+import {volumePath} from '../storage/volume-path.js'
+import {findVolume, storageOnNode} from '../storage/volumes.js'
 import type {Log} from './volumes.js'
 
 /** Size of an extracted template archive compared to the archive. */

@@ -1,4 +1,5 @@
 import {isAtLeast} from '../../schema/release.js'
+import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {
   checkLock,
@@ -9,23 +10,21 @@ import {
   loadGuest,
   setOptions,
 } from '../guest/guests.js'
+import {withNewIdentity} from '../guest/identity.js'
+import {randomMac} from '../guest/mac-address.js'
 import {addToPool, copyFirewall} from '../guest/references.js'
 import {snapshotOf} from '../guest/snapshots.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
-import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
-import {randomMac} from '../guest/mac-address.js'
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
 import {allocateVolume} from '../storage/allocate.js'
 import {findVolume, freeVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {isShared} from '../views/node-figures.js'
 import {copyVolume} from './copy.js'
 import {mountPoints, printMountPoint, withNewAddress, type MountPoint} from './mount-points.js'
 import {volumeHas} from './volumes.js'
-import {withNewIdentity} from '../guest/identity.js'
-
-import type {Call} from '../kernel/call.js'
-import type {Task} from '../kernel/tasks.js'
-import type {World} from '../kernel/world.js'
 
 /** How long a clone waits for the lock file of its source, in seconds. */
 const LOCK_SECONDS = 10

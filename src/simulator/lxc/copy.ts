@@ -1,15 +1,13 @@
 import {createHash} from 'node:crypto'
-
 import {GIB} from '../../domain/units.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
-import {baseName, findVolume, renameVolume} from '../storage/volumes.js'
-import {freeVolumes, fileBytes, newVolume} from './volumes.js'
-import {writingTo} from '../storage/thin-writes.js'
-
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {writingTo} from '../storage/thin-writes.js'
+import {baseName, findVolume, renameVolume} from '../storage/volumes.js'
 import type {MountPoint} from './mount-points.js'
+import {freeVolumes, fileBytes, newVolume} from './volumes.js'
 
 /** Seconds to copy one GiB of files. */
 const SECONDS_PER_GIB = 8

@@ -1,9 +1,8 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {PveError} from '../kernel/pve-error.js'
+import type {GuestConfig} from '../kernel/state.js'
 import {formatDiskSize} from '../storage/volumes.js'
 import {parseDiskSize} from '../views/disks.js'
-
-import type {GuestConfig} from '../kernel/state.js'
 
 /** `STORAGE:GIB`: a new volume. */
 export const NEW_DISK = /^([^\s:]+):(\d+(?:\.\d+)?)$/

@@ -3,13 +3,12 @@ import {listItems} from '../../domain/text/lines.js'
 import {commentLines} from '../config/sections.js'
 import {withOptions} from '../guest/guests.js'
 import {uniqueTags} from '../guest/tags.js'
-import {die} from '../kernel/pve-error.js'
-import {hasContent, storageConfig} from '../storage/volumes.js'
-import {parseMountPoint} from './mount-points.js'
-
 import type {Call, Params} from '../kernel/call.js'
+import {die} from '../kernel/pve-error.js'
 import type {GuestConfig} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {hasContent, storageConfig} from '../storage/volumes.js'
+import {parseMountPoint} from './mount-points.js'
 
 /** Parameters for creating and changing containers that are not options. */
 const NOT_OPTIONS = new Set([

@@ -1,16 +1,15 @@
-import {withConfigLock} from '../guest/config-lock.js'
-import {awaitStop, hasBridge, newRun, shutdownSeconds, type StopOptions} from '../guest/power.js'
-import {hasEntryPoint} from '../system/boot.js'
-import {checkLock, guestOn, isTemplate, loadGuest} from '../guest/guests.js'
-import {die} from '../kernel/pve-error.js'
-import {findVolume, storageOnNode} from '../storage/volumes.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import {mountPoints} from './mount-points.js'
-import {takePending} from './update.js'
-
+import {withConfigLock} from '../guest/config-lock.js'
+import {checkLock, guestOn, isTemplate, loadGuest} from '../guest/guests.js'
+import {awaitStop, hasBridge, newRun, shutdownSeconds, type StopOptions} from '../guest/power.js'
+import {die} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {findVolume, storageOnNode} from '../storage/volumes.js'
+import {hasEntryPoint} from '../system/boot.js'
+import {mountPoints} from './mount-points.js'
+import {takePending} from './update.js'
 
 const ENTRY_POINT_SECONDS = 2
 const START_SECONDS = 1

@@ -1,19 +1,18 @@
-import {checkLock, checkProtection, checkWritable, configDigest, loadGuest, withOptions} from '../guest/guests.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {isAtLeast} from '../../schema/release.js'
+import {checkLock, checkProtection, checkWritable, configDigest, loadGuest, withOptions} from '../guest/guests.js'
+import {asWritten, checkMetaUntouched} from '../guest/identity.js'
+import {randomMac} from '../guest/mac-address.js'
 import {hasBridge} from '../guest/power.js'
 import {addUnused} from '../guest/snapshots.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
-import {randomMac} from '../guest/mac-address.js'
+import type {GuestConfig, GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {checkOptionAccess} from './access.js'
 import {mountPoints, NEW_DISK, parseMountPoint, printMountPoint, printNetwork} from './mount-points.js'
 import {normalOption, optionExists, optionsOf} from './options.js'
 import {createVolumes, destroyVolume, inSnapshots} from './volumes.js'
-import {asWritten, checkMetaUntouched} from '../guest/identity.js'
-
-import type {Call} from '../kernel/call.js'
-import type {GuestConfig, GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** Options that always change at once, because they do not affect the running system. */
 const FAST = /^(?:cores|description|hookscript|hostname|lock|onboot|protection|startup|tags|template)$/

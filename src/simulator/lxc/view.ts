@@ -1,15 +1,14 @@
-import {isAtLeast} from '../../schema/release.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {MIB} from '../../domain/units.js'
-import {haStatus} from '../guest/ha-request.js'
+import {isAtLeast} from '../../schema/release.js'
 import {isTemplate} from '../guest/guests.js'
-import {guestLimits, guestUsage} from '../views/guest-figures.js'
-import {PRESSURES} from '../views/guest-status.js'
+import {haStatus} from '../guest/ha-request.js'
 import {identityIn} from '../guest/identity.js'
-
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {guestLimits, guestUsage} from '../views/guest-figures.js'
+import {PRESSURES} from '../views/guest-status.js'
 
 type Entry = {[key: string]: Json}
 

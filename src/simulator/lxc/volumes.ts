@@ -1,18 +1,16 @@
 import {randomUUID} from 'node:crypto'
-
 import {KIB, MIB} from '../../domain/units.js'
 import {awaitDiskRemoval} from '../guest/storage-lock.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
 import {allocateVolume} from '../storage/allocate.js'
+import type {Feature} from '../storage/types.js'
 import {createdLogLines} from '../storage/volume-path.js'
 import {findVolume, freeVolume, linkedClonesOf, storageConfig, volumeSupports} from '../storage/volumes.js'
 import {ext4LogLines} from '../views/ext4.js'
 import {mountPoints, type MountPoint, NEW_DISK, printMountPoint, usesVolume} from './mount-points.js'
-
-import type {Task} from '../kernel/tasks.js'
-import type {World} from '../kernel/world.js'
-import type {Feature} from '../storage/types.js'
 
 /** Share of a volume that an empty file system uses. */
 const EMPTY_FILESYSTEM = 0.004

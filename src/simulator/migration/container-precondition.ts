@@ -1,10 +1,9 @@
 import {loadGuest} from '../guest/guests.js'
-import {mountPoints} from '../lxc/mount-points.js'
-import {storageOnNode} from '../storage/volumes.js'
-
 import type {Call} from '../kernel/call.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {World} from '../kernel/world.js'
+import {mountPoints} from '../lxc/mount-points.js'
+import {storageOnNode} from '../storage/volumes.js'
 
 /** `GET …/migrate` of 9.x: nodes that the container can be migrated to. */
 export function containerPrecondition(call: Call): Json {

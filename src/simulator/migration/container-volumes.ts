@@ -1,14 +1,13 @@
 import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {mountPoints} from '../lxc/mount-points.js'
+import {writingTo} from '../storage/thin-writes.js'
 import {createdLogLines} from '../storage/volume-path.js'
 import {findVolume, freeVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {isShared} from '../views/node-figures.js'
 import {cloneTrouble, freeVolid, info, type Migration, unsendable} from './migration.js'
-import {writingTo} from '../storage/thin-writes.js'
-
-import type {World} from '../kernel/world.js'
 
 /** Speed in bytes per second, and interval of progress messages. */
 const COPY_RATE = 100 * MIB

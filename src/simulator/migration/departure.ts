@@ -1,9 +1,8 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {die} from '../kernel/pve-error.js'
-import {loadVm} from '../qemu/vm.js'
-
 import type {DepartureRecord, RunRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {loadVm} from '../qemu/vm.js'
 import type {Migration} from './migration.js'
 
 /** First port that a node uses for migrations without a tunnel. */

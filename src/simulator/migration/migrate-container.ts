@@ -1,6 +1,7 @@
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, checkWritable, loadGuest, setOptions} from '../guest/guests.js'
 import {isHaManaged, requestHaMigration} from '../guest/ha-request.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig} from '../kernel/state.js'
 import {mountPoints} from '../lxc/mount-points.js'
@@ -20,8 +21,6 @@ import {
   targetOf,
   UNLOCK_SECONDS,
 } from './migration.js'
-
-import type {Call} from '../kernel/call.js'
 
 /** Time limit for the shutdown of a container that is restarted on another node. */
 const SHUTDOWN_SECONDS = 180

@@ -2,12 +2,15 @@ import {checkGuestPrivileges} from '../guest/access.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, checkWritable, withOptions} from '../guest/guests.js'
 import {isHaManaged, requestHaMigration} from '../guest/ha-request.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
-import {drivesOf, parseDrive, printDrive, withProperties} from '../qemu/disk/drives.js'
+import type {World} from '../kernel/world.js'
 import {isDriveKey} from '../qemu/config/options.js'
+import {drivesOf, parseDrive, printDrive, withProperties} from '../qemu/disk/drives.js'
 import {unlock} from '../qemu/power.js'
 import {loadVm, updateVm} from '../qemu/vm.js'
+import {writingTo} from '../storage/thin-writes.js'
 import {splitVolid} from '../storage/volume-name.js'
 import {freeVolume, hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {arrival, depart, isInsecure, stay, stayBehind} from './departure.js'
@@ -24,10 +27,6 @@ import {
 import {completeMirrors, mirrorDisks, moveMemory} from './vm-live.js'
 import {localResources, missingMappings} from './vm-precondition.js'
 import {COPY_RATE, type LocalVolume, localVolumes, placeCopy, sendVolumes} from './vm-volumes.js'
-import {writingTo} from '../storage/thin-writes.js'
-
-import type {Call} from '../kernel/call.js'
-import type {World} from '../kernel/world.js'
 
 /** Seconds from the end of the memory transfer until the configuration is moved. */
 const HANDOVER_SECONDS = 0.5

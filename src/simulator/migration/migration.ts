@@ -1,10 +1,9 @@
+import type {Call} from '../kernel/call.js'
 import {die, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type NodeRecord, type VolumeRecord} from '../kernel/state.js'
-import {findVolume, freeVolume} from '../storage/volumes.js'
-
-import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {findVolume, freeVolume} from '../storage/volumes.js'
 
 const CONNECT_SECONDS = 0.3
 /** Seconds until a stopped guest is unlocked on its new node. */

@@ -1,11 +1,10 @@
 import {MIB} from '../../domain/units.js'
+import type {GuestRecord} from '../kernel/state.js'
 import {renderBytes} from '../qemu/copy.js'
 import {drivesOf} from '../qemu/disk/drives.js'
 import {guestUsage} from '../views/guest-figures.js'
 import {info, type Migration} from './migration.js'
 import {COPY_RATE, type LocalVolume} from './vm-volumes.js'
-
-import type {GuestRecord} from '../kernel/state.js'
 
 /** Speed of the memory transfer between nodes, in bytes per second. */
 const MEMORY_RATE = 110 * MIB

@@ -1,17 +1,16 @@
 import {isAtLeast} from '../../schema/release.js'
 import {checkLock} from '../guest/guests.js'
-import {findVolume} from '../storage/volumes.js'
-import {parseDiskSize} from '../views/disks.js'
-import {isEnabledOn, isShared} from '../views/node-figures.js'
-import {splitVolid} from '../storage/volume-name.js'
-import {drivesOf, isCdrom, isCloudInit, parseDrive, unusedOf} from '../qemu/disk/drives.js'
-import {parseProperties} from '../qemu/config/property-string.js'
-import {loadVm} from '../qemu/vm.js'
-
 import type {Call} from '../kernel/call.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {parseProperties} from '../qemu/config/property-string.js'
+import {drivesOf, isCdrom, isCloudInit, parseDrive, unusedOf} from '../qemu/disk/drives.js'
+import {loadVm} from '../qemu/vm.js'
+import {splitVolid} from '../storage/volume-name.js'
+import {findVolume} from '../storage/volumes.js'
+import {parseDiskSize} from '../views/disks.js'
+import {isEnabledOn, isShared} from '../views/node-figures.js'
 
 /** Options of a VM that need hardware of this node. */
 export function localResources({config}: GuestRecord): readonly string[] {

@@ -1,6 +1,7 @@
 import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {missingVolume} from '../qemu/disk/disks.js'
 import {
   drivesOf,
@@ -12,15 +13,13 @@ import {
   withProperties,
 } from '../qemu/disk/drives.js'
 import {loadVm, setVmOptions} from '../qemu/vm.js'
+import {writingTo} from '../storage/thin-writes.js'
 import {storageType} from '../storage/types.js'
 import {splitVolid} from '../storage/volume-name.js'
 import {createdLogLines} from '../storage/volume-path.js'
 import {findVolume, formatDiskSize, freeVolume, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {isShared} from '../views/node-figures.js'
 import {cloneTrouble, freeVolid, info, type Migration, sendAll, unsendable} from './migration.js'
-import {writingTo} from '../storage/thin-writes.js'
-
-import type {World} from '../kernel/world.js'
 
 /** Speed between nodes in bytes per second, and interval of progress messages. */
 export const COPY_RATE = 125e6

@@ -1,5 +1,4 @@
 import {die} from '../kernel/pve-error.js'
-
 import type {PropertyRecord} from '../kernel/state.js'
 
 export type Interface = PropertyRecord

@@ -1,10 +1,8 @@
 import ipaddr from 'ipaddr.js'
-
 import {dictionary} from '../../domain/dictionary.js'
 import {type Json} from '../kernel/pve-error.js'
-import {checkInterfaces, portsOf, type Interface, type Interfaces} from './interface-checks.js'
-
 import type {World} from '../kernel/world.js'
+import {checkInterfaces, portsOf, type Interface, type Interfaces} from './interface-checks.js'
 
 export type {Interface, Interfaces}
 

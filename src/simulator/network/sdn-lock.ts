@@ -1,11 +1,9 @@
 import {randomUUID} from 'node:crypto'
-
 import {withClusterLock} from '../config/cluster-lock.js'
-import {die, type Json} from '../kernel/pve-error.js'
-import {hasPendingSdn} from './sdn-state.js'
-
 import type {Call} from '../kernel/call.js'
+import {die, type Json} from '../kernel/pve-error.js'
 import type {World} from '../kernel/world.js'
+import {hasPendingSdn} from './sdn-state.js'
 
 const LOCK = 'lock'
 

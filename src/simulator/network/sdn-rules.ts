@@ -1,12 +1,11 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {contains, parseCidr, parseIp} from '../../domain/text/ip-address.js'
-import {die, paramError, type Json} from '../kernel/pve-error.js'
-import {sdnObjects, type SdnKind} from './sdn-state.js'
-
+import type {PropertySchema} from '../../schema/schema.js'
 import type {Params} from '../kernel/call.js'
+import {die, paramError, type Json} from '../kernel/pve-error.js'
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
-import type {PropertySchema} from '../../schema/schema.js'
+import {sdnObjects, type SdnKind} from './sdn-state.js'
 
 interface TypeOptions {
   readonly required?: readonly string[]

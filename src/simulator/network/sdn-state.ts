@@ -1,7 +1,6 @@
 import {digestOf} from '../config/sections.js'
-import {die, type Json} from '../kernel/pve-error.js'
-
 import type {Call} from '../kernel/call.js'
+import {die, type Json} from '../kernel/pve-error.js'
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 

@@ -1,13 +1,12 @@
 import {checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
 import {checkWorkingStorage} from '../import/sources.js'
+import type {Call} from '../kernel/call.js'
 import {die, paramError} from '../kernel/pve-error.js'
-import {hasContent, storageConfig} from '../storage/volumes.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
-import {isCdrom, newDisk, parseDrive} from './disk/drives.js'
+import {hasContent, storageConfig} from '../storage/volumes.js'
 import {DRIVE_KEYS, isDriveKey, optionPrivileges} from './config/options.js'
 import {parseProperties} from './config/property-string.js'
-
-import type {Call} from '../kernel/call.js'
+import {isCdrom, newDisk, parseDrive} from './disk/drives.js'
 
 /** Checks the caller's privileges to set or delete options. All other options fail with `only root can set 'x' config`. */
 export function checkOptionAccess(call: Call, vmid: number, pool: string | undefined, keys: readonly string[]): void {

@@ -1,7 +1,17 @@
+import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
+import {withConfigLock} from '../guest/config-lock.js'
+import {checkVmidAllowed, checkLock, checkWritable, isTemplate, withOptions} from '../guest/guests.js'
+import {withNewIdentity} from '../guest/identity.js'
 import {copyFirewall, moveToPool} from '../guest/references.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {Task} from '../kernel/tasks.js'
+import type {World} from '../kernel/world.js'
 import {allocateVolume} from '../storage/allocate.js'
+import {writingTo} from '../storage/thin-writes.js'
+import {storageType} from '../storage/types.js'
+import {splitVolid} from '../storage/volume-name.js'
 import {createdLogLines} from '../storage/volume-path.js'
 import {
   defaultFormat,
@@ -13,25 +23,14 @@ import {
   validFormats,
   volumeSupports,
 } from '../storage/volumes.js'
-import {storageType} from '../storage/types.js'
 import {isShared} from '../views/node-figures.js'
-import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
-import {copyData, copySeconds, mirrorDrive} from './copy.js'
-import {missingVolume} from './disk/disks.js'
-import {splitVolid} from '../storage/volume-name.js'
-import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './disk/drives.js'
-import {withConfigLock} from '../guest/config-lock.js'
-import {checkVmidAllowed, checkLock, checkWritable, isTemplate, withOptions} from '../guest/guests.js'
 import {newUuid, renewSmbios} from './config/identity.js'
 import {renewMac} from './config/network.js'
 import {DRIVE_KEYS, isDriveKey} from './config/options.js'
+import {copyData, copySeconds, mirrorDrive} from './copy.js'
+import {missingVolume} from './disk/disks.js'
+import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './disk/drives.js'
 import {createVm, loadVm, requireVm} from './vm.js'
-import {withNewIdentity} from '../guest/identity.js'
-import {writingTo} from '../storage/thin-writes.js'
-
-import type {Call} from '../kernel/call.js'
-import type {Task} from '../kernel/tasks.js'
-import type {World} from '../kernel/world.js'
 
 /** How long a clone waits for a lock, in seconds (docs/proxmox/tasks.md, "File locks"). */
 const LOCK_SECONDS = 1

@@ -1,20 +1,18 @@
 import {createHash} from 'node:crypto'
-
 import {netmask} from '../../domain/text/ip-address.js'
 import {listItems} from '../../domain/text/lines.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock} from '../guest/guests.js'
-import {loadVm, updateVm} from './vm.js'
-import {type Drive, drivesOf, isCloudInit} from './disk/drives.js'
-import {parseNet} from './config/network.js'
-import {isCloudInitKey} from './config/options.js'
-import {hidePassword} from './config/pending.js'
-import {parseProperties} from './config/property-string.js'
-
 import type {Call} from '../kernel/call.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {parseNet} from './config/network.js'
+import {isCloudInitKey} from './config/options.js'
+import {hidePassword} from './config/pending.js'
+import {parseProperties} from './config/property-string.js'
+import {type Drive, drivesOf, isCloudInit} from './disk/drives.js'
+import {loadVm, updateVm} from './vm.js'
 
 /** Options in the reply to `GET …/cloudinit`, which does not contain IP addresses. */
 const LISTED = ['cicustom', 'cipassword', 'citype', 'ciuser', 'ciupgrade', 'nameserver', 'searchdomain', 'sshkeys']

@@ -1,20 +1,19 @@
 import {removeFromJobs} from '../backup/job-options.js'
+import {withConfigLock} from '../guest/config-lock.js'
+import {checkLock, checkProtection, checkWritable, isTemplate} from '../guest/guests.js'
 import {removeAccess} from '../guest/references.js'
 import {awaitDiskRemoval} from '../guest/storage-lock.js'
+import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {storageType} from '../storage/types.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
 import {pathOf} from '../storage/volume-path.js'
 import {findVolume, freeVolume, isBaseVolume, linkedClonesOf} from '../storage/volumes.js'
 import {ownVolumes} from './disk/disks.js'
 import {drivesOf, isPlainCdrom, unusedOf} from './disk/drives.js'
-import {withConfigLock} from '../guest/config-lock.js'
-import {checkLock, checkProtection, checkWritable, isTemplate} from '../guest/guests.js'
 import {loadVm} from './vm.js'
-
-import type {Call} from '../kernel/call.js'
-import type {World} from '../kernel/world.js'
 
 const DESTROY_SECONDS = 0.5
 

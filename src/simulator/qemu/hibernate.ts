@@ -1,14 +1,13 @@
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, withOptions} from '../guest/guests.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
-import {freeVolume} from '../storage/volumes.js'
-import {endRunWithCleanup, requireRunning, unlock} from './power.js'
-import {qemuVersion} from './config/identity.js'
-import {allocateState, saveState} from './snapshots.js'
-import {loadVm, setVmOptions, updateVm} from './vm.js'
-
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {freeVolume} from '../storage/volumes.js'
+import {qemuVersion} from './config/identity.js'
+import {endRunWithCleanup, requireRunning, unlock} from './power.js'
+import {allocateState, saveState} from './snapshots.js'
+import {loadVm, setVmOptions, updateVm} from './vm.js'
 
 /** Hibernates a VM, like `suspend todisk=1`: saves its memory and stops it. Until its next start, it has the lock `suspended`. */
 export async function hibernateVm(

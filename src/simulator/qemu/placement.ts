@@ -1,9 +1,8 @@
-import {isEnabledOn, isShared} from '../views/node-figures.js'
-import {splitVolid} from '../storage/volume-name.js'
-import {drivesOf, isCdrom, isCloudInit} from './disk/drives.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {splitVolid} from '../storage/volume-name.js'
+import {isEnabledOn, isShared} from '../views/node-figures.js'
+import {drivesOf, isCdrom, isCloudInit} from './disk/drives.js'
 
 /** The nodes that have access to all disks of a VM. */
 export function sharedNodes(world: World, guest: GuestRecord): readonly string[] {

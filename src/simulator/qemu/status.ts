@@ -1,17 +1,16 @@
-import {isAtLeast} from '../../schema/release.js'
 import {normalBoolean} from '../../domain/text/property-string.js'
 import {MIB} from '../../domain/units.js'
+import {isAtLeast} from '../../schema/release.js'
 import {haStatus} from '../guest/ha-request.js'
-import {guestLimits, guestUsage} from '../views/guest-figures.js'
-import {PRESSURES, qmpStatus} from '../views/guest-status.js'
-import {drivesOf, isPlainCdrom} from './disk/drives.js'
-import {qemuVersion} from './config/identity.js'
-import {parseProperties} from './config/property-string.js'
 import {identityIn} from '../guest/identity.js'
-
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {guestLimits, guestUsage} from '../views/guest-figures.js'
+import {PRESSURES, qmpStatus} from '../views/guest-status.js'
+import {qemuVersion} from './config/identity.js'
+import {parseProperties} from './config/property-string.js'
+import {drivesOf, isPlainCdrom} from './disk/drives.js'
 
 type Entry = {[key: string]: Json}
 

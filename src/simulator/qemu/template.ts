@@ -1,16 +1,15 @@
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, isTemplate} from '../guest/guests.js'
+import type {Call} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord} from '../kernel/state.js'
-import {baseName, findVolume, isBaseVolume, renameVolume, storageConfig, volumeSupports} from '../storage/volumes.js'
-import {missingVolume} from './disk/disks.js'
-import {splitVolid} from '../storage/volume-name.js'
-import {drivesOf, isCdrom, printDrive, withProperties} from './disk/drives.js'
-import {loadVm, setVmOptions} from './vm.js'
-
-import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {splitVolid} from '../storage/volume-name.js'
+import {baseName, findVolume, isBaseVolume, renameVolume, storageConfig, volumeSupports} from '../storage/volumes.js'
+import {missingVolume} from './disk/disks.js'
+import {drivesOf, isCdrom, printDrive, withProperties} from './disk/drives.js'
+import {loadVm, setVmOptions} from './vm.js'
 
 const CONVERT_SECONDS = 0.3
 

@@ -7,13 +7,12 @@ import {
   withOptions,
   type OptionChanges,
 } from '../guest/guests.js'
-import {die} from '../kernel/pve-error.js'
-import {parseDrive} from './disk/drives.js'
-import {isDriveKey} from './config/options.js'
 import {asWritten} from '../guest/identity.js'
-
+import {die} from '../kernel/pve-error.js'
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {isDriveKey} from './config/options.js'
+import {parseDrive} from './disk/drives.js'
 
 /**
  * The VM on a node.

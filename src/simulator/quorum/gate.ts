@@ -1,8 +1,7 @@
 import {withClusterLock} from '../config/cluster-lock.js'
+import type {Call} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
 import {REFUSALS} from './refusals.js'
-
-import type {Call} from '../kernel/call.js'
 
 /** Changes that only affect the node itself, so they do not need the cluster. */
 const LOCAL = /^\/access\/ticket$|^\/nodes\/\{node\}\/(?:apt|dns|hosts|network|services|status|tasks|time)(?:\/|$)/

@@ -1,6 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {splitUserid} from '../access/users.js'
-
 import type {Call} from '../kernel/call.js'
 
 /** The error of a change on a node without quorum (docs/proxmox/cluster.md, "Quorum loss"). */

@@ -1,9 +1,8 @@
+import type {Call} from '../kernel/call.js'
 import {die, PveError} from '../kernel/pve-error.js'
+import type {StorageRecord} from '../kernel/state.js'
 import {parseVolumeName, splitVolid} from './volume-name.js'
 import {storageConfig} from './volumes.js'
-
-import type {Call} from '../kernel/call.js'
-import type {StorageRecord} from '../kernel/state.js'
 
 /** A volume in the path or in a parameter: `STORAGE:NAME`, or only a name if the storage is known. */
 export interface VolumeAddress {

@@ -1,7 +1,6 @@
 import {die} from '../kernel/pve-error.js'
-import {isEnabledOn} from '../views/node-figures.js'
-
 import type {StorageRecord} from '../kernel/state.js'
+import {isEnabledOn} from '../views/node-figures.js'
 
 /** True if a node can use a storage that is configured for it. */
 export function isActiveOn(storage: StorageRecord, node: string): boolean {

@@ -1,5 +1,6 @@
 import {die, type Json} from '../kernel/pve-error.js'
 import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {isShared} from '../views/node-figures.js'
 import {checkActivation} from './activation.js'
 import {checkSpace, occupied} from './space.js'
@@ -7,8 +8,6 @@ import {isLvm, storageType} from './types.js'
 import {parseVolumeName} from './volume-name.js'
 import {pathOf} from './volume-path.js'
 import {defaultFormat, ownName, storageConfig, storageOnNode, volumesOn} from './volumes.js'
-
-import type {World} from '../kernel/world.js'
 
 /** LVM rounds the size of a volume up to whole extents. */
 const EXTENT_BYTES = 4 * 1024 ** 2

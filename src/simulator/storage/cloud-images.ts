@@ -1,10 +1,8 @@
 import {createHash} from 'node:crypto'
 import {posix} from 'node:path'
-
 import {dictionary} from '../../domain/dictionary.js'
 import {officialImages} from '../../domain/template/image-catalog.js'
 import {GIB, MIB} from '../../domain/units.js'
-
 import type {InstalledAgent, VolumeRecord} from '../kernel/state.js'
 
 /** What the simulator knows about an image of the built-in catalog. */

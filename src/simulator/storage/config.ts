@@ -1,15 +1,13 @@
 import {createHash, randomBytes} from 'node:crypto'
-
+import {broadContentType} from '../../domain/storage/content.js'
 import {listItems} from '../../domain/text/lines.js'
+import type {Params} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
+import type {PropertyRecord, StorageRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {isActiveOn} from './activation.js'
 import {optionKind, SECRET_OPTIONS} from './options.js'
 import {storageType} from './types.js'
-
-import type {Params} from '../kernel/call.js'
-import type {PropertyRecord, StorageRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
-import {broadContentType} from '../../domain/storage/content.js'
 
 const BOOLEANS = new Set([
   'create-base-path',

@@ -1,16 +1,15 @@
+import {broadContentType} from '../../domain/storage/content.js'
 import {esxiVms, vmxName} from '../import/esxi-host.js'
-import {imageIn} from './cloud-images.js'
-import {addressOf, mayAccessVolume} from './access.js'
-import {linkedBase} from './volume-path.js'
-import {guestSize, volumesOn} from './volumes.js'
-import {isLvm, storageType} from './types.js'
-import {parseVolumeName} from './volume-name.js'
-
 import type {Call} from '../kernel/call.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
-import {broadContentType} from '../../domain/storage/content.js'
+import {addressOf, mayAccessVolume} from './access.js'
+import {imageIn} from './cloud-images.js'
+import {isLvm, storageType} from './types.js'
+import {parseVolumeName} from './volume-name.js'
+import {linkedBase} from './volume-path.js'
+import {guestSize, volumesOn} from './volumes.js'
 
 type Entry = {[key: string]: Json}
 

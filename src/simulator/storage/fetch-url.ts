@@ -1,7 +1,6 @@
 import {createHash} from 'node:crypto'
 import {request} from 'node:http'
 import {posix} from 'node:path'
-
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {HEAD_BYTES} from '../import/ovf.js'
 import {PveError} from '../kernel/pve-error.js'

@@ -1,12 +1,11 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {Figures, isShared} from '../views/node-figures.js'
 import {storageType} from './types.js'
 import {contentDirectory} from './volume-name.js'
 import {hasContent, storageOnNode} from './volumes.js'
-
-import type {World} from '../kernel/world.js'
 
 const EXTENSIONS = dictionary<RegExp>({
   iso: /[^/]+\.(?:iso|img)$/i,

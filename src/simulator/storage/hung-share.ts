@@ -1,9 +1,8 @@
+import type {Call} from '../kernel/call.js'
 import {ProxyError} from '../kernel/router.js'
+import type {StorageRecord} from '../kernel/state.js'
 import {isEnabledOn} from '../views/node-figures.js'
 import {hasContent} from './volumes.js'
-
-import type {Call} from '../kernel/call.js'
-import type {StorageRecord} from '../kernel/state.js'
 
 /** The number of pvedaemon's processes, which handle all protected methods of a node. */
 const WORKERS = 3

@@ -1,13 +1,12 @@
 import {KIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
+import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {Figures} from '../views/node-figures.js'
 import {storageType} from './types.js'
 import {parseVolumeName} from './volume-name.js'
 import {volumePath} from './volume-path.js'
 import {qcow2Preallocation, storageConfig} from './volumes.js'
-
-import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 const CLUSTER = 64 * KIB
 /** Overhead of a qcow2 file: header, reference counts, first table, and the block with its last bytes. */

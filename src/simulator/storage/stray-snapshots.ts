@@ -1,6 +1,6 @@
 /** Snapshots that a storage has, but no guest's configuration names. The messages are those of Proxmox VE 9.2. */
-import {die} from '../kernel/pve-error.js'
 
+import {die} from '../kernel/pve-error.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 

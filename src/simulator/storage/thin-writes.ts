@@ -1,10 +1,9 @@
 import {MIB} from '../../domain/units.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
-import {Figures} from '../views/node-figures.js'
-import {storageConfig} from './volumes.js'
-
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
+import {Figures} from '../views/node-figures.js'
+import {storageConfig} from './volumes.js'
 
 /** A step writes at most this share of the free space, so that only a tight pool costs many steps. */
 const STEP_SHARE = 1 / 32

@@ -1,8 +1,7 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
-import {storageType} from './types.js'
-
 import type {StorageRecord} from '../kernel/state.js'
+import {storageType} from './types.js'
 
 /** The information in the name of a volume. */
 export interface VolumeName {

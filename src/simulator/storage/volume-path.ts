@@ -1,10 +1,9 @@
+import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {Figures} from '../views/node-figures.js'
 import {storageType} from './types.js'
 import {contentDirectory, parseVolumeName, type VolumeName} from './volume-name.js'
 import {ownName, qcow2Preallocation, storageConfig} from './volumes.js'
-
-import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** Path of a volume on a node: a file, a device, or what its storage uses instead. */
 export function volumePath(world: World, volume: Pick<VolumeRecord, 'storage' | 'volid'>): string {

@@ -1,11 +1,10 @@
+import {allowsContent} from '../../domain/storage/content.js'
 import {KIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {Figures, isEnabledOn, isShared, type StorageUsage} from '../views/node-figures.js'
 import {type Feature, storageType, supports as typeSupports, type VolumeState} from './types.js'
-
-import type {World} from '../kernel/world.js'
-import {allowsContent} from '../../domain/storage/content.js'
 
 /**
  * A storage by its id, whether or not a node can use it.

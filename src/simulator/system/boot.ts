@@ -1,5 +1,4 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 

@@ -1,8 +1,7 @@
 import {errorText, PveError} from '../kernel/pve-error.js'
-import {type CommandResult, failed, success} from './shell.js'
-
 import type {ApiRequest, Router} from '../kernel/router.js'
 import type {World} from '../kernel/world.js'
+import {type CommandResult, failed, success} from './shell.js'
 
 /** Exit code of `qm`, `qmrestore` and `pct` for their own errors. */
 const TOOL_FAILED = 255

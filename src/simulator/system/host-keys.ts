@@ -1,8 +1,7 @@
 import {createHash} from 'node:crypto'
-import {changeSystem, systemOf} from './disk.js'
-
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {changeSystem, systemOf} from './disk.js'
 
 /** The start of an Ed25519 public key: its type, and the length of the 32 bytes that follow (RFC 8709). */
 const KEY_HEADER = Buffer.from('\0\0\0\u000Bssh-ed25519\0\0\0\u0020')

@@ -1,4 +1,7 @@
 import {die, type Json} from '../kernel/pve-error.js'
+import type {Router} from '../kernel/router.js'
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {interfaces} from '../lxc/view.js'
 import {defaultAnswer} from '../qemu/agent/default-answers.js'
 import {checksumListAt} from '../storage/cloud-images.js'
@@ -6,10 +9,6 @@ import {systemOf} from './disk.js'
 import {type GuestTools, withGuestTools} from './guest-tools.js'
 import {guestMachine, hostNameOf, nodeMachine} from './machines.js'
 import {failed, InputNeeded, type Machine, NotSimulated} from './shell.js'
-
-import type {Router} from '../kernel/router.js'
-import type {GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** Prefix of the requests that clients send instead of using SSH and the network. Proxmox VE does not have them. */
 export const HOSTS_PATH = '/simulator/'

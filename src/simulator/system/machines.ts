@@ -1,9 +1,12 @@
 import {parseScriptHeader} from '../../domain/shell/script-name.js'
 import {queueCommand} from '../ha/resources.js'
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {hasPath} from '../storage/node-paths.js'
 import {runArchiveScript} from './archives.js'
 import {bootState, hasEntryPoint} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
+import type {GuestTools} from './guest-tools.js'
 import {runNamedScript} from './named-scripts.js'
 import {editRawLxcLines} from './raw-lxc-lines.js'
 import {
@@ -16,10 +19,6 @@ import {
   scriptOf,
   success,
 } from './shell.js'
-
-import type {GuestTools} from './guest-tools.js'
-import type {GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 import {runSnippetScript} from './snippets.js'
 import {runUserScript} from './user-script.js'
 

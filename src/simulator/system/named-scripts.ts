@@ -1,14 +1,13 @@
 import {RESULT_EXIT} from '../../domain/guest-config/seed-scripts.js'
 import {parseScriptHeader, type ScriptName} from '../../domain/shell/script-name.js'
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
 import {hasProgram} from '../qemu/agent/guest-programs.js'
 import {failedUnits, restartingUnits} from './boot.js'
 import {hasCloudInit, resultFile, seedStatusFile} from './cloud-init/status.js'
 import {systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
 import {listUpdates, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
-
-import type {GuestRecord} from '../kernel/state.js'
-import type {World} from '../kernel/world.js'
 
 /** The error of every program in a guest that a bad update has broken. */
 export const BROKEN = 'error while loading shared libraries: libc.so.6: invalid ELF header'

@@ -1,9 +1,8 @@
 import {ADD_LXC_LINES, isOperation} from '../../domain/shell/node-commands.js'
 import {rawLxcLines} from '../guest/backup-contents.js'
-import {type CommandResult, failed, scriptOf, success} from './shell.js'
-
 import type {GuestConfig} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {type CommandResult, failed, scriptOf, success} from './shell.js'
 
 /** Imitates the commands that edit the raw options in a container's config file. Returns undefined for others. */
 export function editRawLxcLines(world: World, node: string, words: readonly string[]): CommandResult | undefined {

@@ -1,9 +1,8 @@
 import {parseScriptHeader} from '../../domain/shell/script-name.js'
-import {changeSystem, systemOf} from './disk.js'
-import {type CommandResult, success} from './shell.js'
-
 import type {SystemState} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {changeSystem, systemOf} from './disk.js'
+import {type CommandResult, success} from './shell.js'
 
 /** The updates that every guest has until they are installed: name, installed version, new version, origin. */
 const UPDATES = [

@@ -1,8 +1,7 @@
 import {MIB} from '../../domain/units.js'
+import type {GuestRecord} from '../kernel/state.js'
 import {diskSizes} from './disks.js'
 import {ext4Capacity} from './ext4.js'
-
-import type {GuestRecord} from '../kernel/state.js'
 
 /** The limits of a guest's resources, from its configuration. */
 interface GuestLimits {

@@ -1,7 +1,6 @@
-import {guestLimits, guestUsage} from './guest-figures.js'
-
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {guestLimits, guestUsage} from './guest-figures.js'
 
 const EMPTY_DATASET_BYTES = 96 * 1024
 

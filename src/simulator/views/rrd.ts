@@ -1,11 +1,10 @@
-import {isAtLeast} from '../../schema/release.js'
 import {dictionary} from '../../domain/dictionary.js'
-import {guestLimits, guestUsage} from './guest-figures.js'
-import {PRESSURES} from './guest-status.js'
-
+import {isAtLeast} from '../../schema/release.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {guestLimits, guestUsage} from './guest-figures.js'
+import {PRESSURES} from './guest-status.js'
 
 /** Seconds between two points, and number of points, for each time frame (docs/proxmox/stale-views.md, "History"). */
 const FRAMES_9 = dictionary<readonly [number, number]>({

@@ -1,7 +1,8 @@
 /** Scenarios that cause a problem, follow the printed advice, and check that the autopilot is ok again. */
-import {expect} from 'chai'
+
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import type {FindingStatus, ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import type {Message, Notification} from '../../../src/autopilot/core/settings/notification.js'
 import {FINDING_CODES, type FindingCode} from '../../../src/autopilot/core/state/catalog-records.js'

@@ -2,11 +2,11 @@ import {expect} from 'chai'
 import {safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
-import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
 import {isUnreachableFailure} from '../../../src/autopilot/core/settings/run.js'
+import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
+import type {Failure} from '../../../src/domain/failure.js'
 import {homelab} from '../../../src/domain/text/advice.js'
 import {plain} from '../cli/plain.js'
-import type {Failure} from '../../../src/domain/failure.js'
 
 type Awaitable<T> = Promise<T> | T
 

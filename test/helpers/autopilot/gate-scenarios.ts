@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {TEST_POOL} from '../../../src/autopilot/platforms/proxmox/deployed.js'
 import {memoryOverrides, vmOverrides} from '../../../src/domain/restore-test/adapt.js'
-import {GIB} from '../../../src/domain/units.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
+import {GIB} from '../../../src/domain/units.js'
 import type {DeployedLab} from './deployed-lab.js'
 
 export const NODE = '127.0.0.1'

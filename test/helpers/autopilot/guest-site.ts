@@ -1,8 +1,8 @@
 import path from 'node:path'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
-import type {TestCluster} from '../proxmox/cluster.js'
 import {ConfigFolder} from '../cli/config-folder.js'
 import type {RunOutcome} from '../cli/run-command.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 import {alertChannel, succeed, type Site} from './back-to-ok.js'
 
 /** An installation that backs up the container `dns` of a simulated cluster, and uses the cluster's clock. */

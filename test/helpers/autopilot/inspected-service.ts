@@ -1,14 +1,14 @@
 import {canAcknowledge, noticeExpiry, reconcile} from '../../../src/autopilot/backup/catalog/findings.js'
+import {expiredReplicas} from '../../../src/autopilot/backup/catalog/retention.js'
 import type {History} from '../../../src/autopilot/backup/changes/input.js'
 import {backupsToCompare, inspect} from '../../../src/autopilot/backup/changes/inspection.js'
+import type {Component} from '../../../src/autopilot/core/settings/component.js'
 import {
   toRecord,
   type FileEntry,
   type StoredFinding,
   type Receipt,
 } from '../../../src/autopilot/core/state/catalog-records.js'
-import {expiredReplicas} from '../../../src/autopilot/backup/catalog/retention.js'
-import type {Component} from '../../../src/autopilot/core/settings/component.js'
 import type {Retention} from '../../../src/domain/backup/retention.js'
 
 const DAY_MS = 86_400_000

@@ -1,12 +1,12 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {Destination, Listed, Upload} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
-import type {Damage, FileEntry, Label, ReadResult, Receipt} from '../../../src/autopilot/core/state/catalog-records.js'
+import type {RestoreResult, RestorePlan, RestoreRequest} from '../../../src/autopilot/core/drivers/restorer.js'
 import type {Captured, CaptureContext, Drivers, Source} from '../../../src/autopilot/core/drivers/source.js'
 import type {Component} from '../../../src/autopilot/core/settings/component.js'
+import type {Damage, FileEntry, Label, ReadResult, Receipt} from '../../../src/autopilot/core/state/catalog-records.js'
 import {defined} from '../../../src/domain/defined.js'
 import {fail, failure, type Failure, type FailureKind} from '../../../src/domain/failure.js'
-import type {RestoreResult, RestorePlan, RestoreRequest} from '../../../src/autopilot/core/drivers/restorer.js'
 
 /** The data of a service. Like a guest, a service without `files` has only a size. */
 export interface Contents {

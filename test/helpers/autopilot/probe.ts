@@ -1,8 +1,8 @@
+import type {HealthCheckContext} from '../../../src/autopilot/core/drivers/check.js'
+import type {Programs} from '../../../src/autopilot/core/programs/program.js'
+import type {HealthCheck} from '../../../src/autopilot/core/settings/health-check.js'
 import {probe as probeKind} from '../../../src/autopilot/monitoring/checks/probe.js'
 import {kindOf} from '../../../src/autopilot/platforms/check-kinds.js'
-import type {HealthCheck} from '../../../src/autopilot/core/settings/health-check.js'
-import type {Programs} from '../../../src/autopilot/core/programs/program.js'
-import type {HealthCheckContext} from '../../../src/autopilot/core/drivers/check.js'
 
 /** Runs a health check with the implementation that is registered for its type. */
 export function probe(check: HealthCheck, programs: Programs, lastReport?: HealthCheckContext['lastReport']) {

@@ -1,7 +1,7 @@
+import type {HealthState} from '../../../src/autopilot/core/settings/health.js'
 import {monitored} from '../../../src/autopilot/core/settings/monitored.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {dice} from '../placement/random-clusters.js'
-import type {HealthState} from '../../../src/autopilot/core/settings/health.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -2,11 +2,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../src/domain/failure.js'
 import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
-import {proxmoxStorage} from '../../../src/autopilot/destinations/proxmox/destination.js'
 import {Programs} from '../../../src/autopilot/core/programs/program.js'
 import type {
   BackupSettings,
@@ -14,10 +12,12 @@ import type {
   ServiceSettings,
 } from '../../../src/autopilot/core/settings/settings.js'
 import {primaryTarget, type BackupTarget} from '../../../src/autopilot/core/settings/target.js'
+import {proxmoxStorage} from '../../../src/autopilot/destinations/proxmox/destination.js'
+import type {Failure} from '../../../src/domain/failure.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {DEFAULTS} from './autopilot-settings.js'
-import {pveFor, type TestCluster} from '../proxmox/cluster.js'
 import {fakeSsh} from '../network/fake-ssh.js'
+import {pveFor, type TestCluster} from '../proxmox/cluster.js'
+import {DEFAULTS} from './autopilot-settings.js'
 import {StubAutopilot} from './stub-autopilot.js'
 
 export const GUEST: Payload = {native: {hypervisor: 'proxmox'}}

@@ -1,14 +1,14 @@
 import {Autopilot, type Installation} from '../../../src/autopilot/core/autopilot.js'
-import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import type {AutopilotSettings} from '../../../src/autopilot/core/settings/settings.js'
+import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
-import type {Timing} from '../../../src/repositories/pve.js'
-import {fail} from '../../../src/domain/failure.js'
-import {DEFAULTS} from './autopilot-settings.js'
-import {FakeClock} from '../time/fake-clock.js'
 import {WIRING} from '../../../src/autopilot/wiring.js'
+import {fail} from '../../../src/domain/failure.js'
+import type {Timing} from '../../../src/repositories/pve.js'
+import {FakeClock} from '../time/fake-clock.js'
+import {DEFAULTS} from './autopilot-settings.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T

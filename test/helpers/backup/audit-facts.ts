@@ -1,4 +1,5 @@
 /** Builds the facts of an audit. The default is a healthy cluster at noon UTC, whose nightly job ran ten hours ago. */
+
 import type {AuditedJob, AuditFacts, GuestFacts, InspectedBackup} from '../../../src/domain/audit/facts.js'
 import {readBackupLog} from '../../../src/domain/backup/log.js'
 import type {Guest} from '../../../src/domain/guest.js'

@@ -1,7 +1,7 @@
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
-import {startCluster} from '../proxmox/cluster.js'
 import {ConfigFolder} from '../cli/config-folder.js'
 import {fakeSsh} from '../network/fake-ssh.js'
+import {startCluster} from '../proxmox/cluster.js'
 
 /** Starts a simulated cluster for `backup test`, with a token, without SSH, and with a state folder that lasts. */
 export async function backupTestLab(options: SimulatorOptions = {}) {

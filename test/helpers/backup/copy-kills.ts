@@ -2,9 +2,9 @@ import {spawn} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import type {CopyLab} from './copy-lab.js'
 import {PROGRAM, RUNTIME} from '../cli/program.js'
 import type {Dice} from '../placement/random-clusters.js'
+import type {CopyLab} from './copy-lab.js'
 
 const MIB = 2 ** 20
 /** Each backup is copied to the server this many times, because creating one is slower than copying it. */

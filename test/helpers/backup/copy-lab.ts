@@ -4,10 +4,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
-import type {TestCertificate} from '../network/certificate.js'
-import {quickenKeys} from './quick-key.js'
 import {runCommand} from '../cli/run-command.js'
+import type {TestCertificate} from '../network/certificate.js'
 import type {S3Server} from '../network/s3-server.js'
+import {quickenKeys} from './quick-key.js'
 
 /** The password of `quickRepository`. */
 export const QUICK_PASSWORD = 'correct horse'

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import type {TestCluster} from '../proxmox/cluster.js'
 import {fakeSsh} from '../network/fake-ssh.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 
 /** A cluster whose nodes have files for its backups, which ssh can read and write. */
 export class GuestArchiveLab {

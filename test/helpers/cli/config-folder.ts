@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
 import type {AppEnvironment} from '../../../src/config/locations.js'
 
 /** A temporary config folder that is removed after the test. */

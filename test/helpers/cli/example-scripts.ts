@@ -4,7 +4,6 @@ import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
-
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {ConfigFolder} from './config-folder.js'

@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
 import {isBuilt} from '../../../scripts/build/stamp.mjs'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))

@@ -1,11 +1,10 @@
-import {type Command, Config, type Interfaces, Plugin, run, settings} from '@oclif/core'
-import {captureOutput, runCommand as runOclifCommand} from '@oclif/test'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {PassThrough, Readable} from 'node:stream'
 import {fileURLToPath} from 'node:url'
-
+import {type Command, Config, type Interfaces, Plugin, run, settings} from '@oclif/core'
+import {captureOutput, runCommand as runOclifCommand} from '@oclif/test'
 import {fullWords} from '../../../src/cli/main.js'
 import {processRuntime, type Runtime, type StopSignal} from '../../../src/cli/process/runtime.js'
 

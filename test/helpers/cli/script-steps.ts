@@ -2,7 +2,6 @@ import {once} from 'node:events'
 import fs from 'node:fs'
 import {createServer, type AddressInfo} from 'node:net'
 import {expect} from 'chai'
-
 import type {ExampleScripts} from './example-scripts.js'
 import {HOMELAB} from './program.js'
 

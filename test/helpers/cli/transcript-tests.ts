@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {playScene, readScenes, setStage, type Scene} from './transcript.js'

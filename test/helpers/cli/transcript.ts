@@ -2,12 +2,11 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {PassThrough, Readable} from 'node:stream'
-
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import type {FaultSpec} from '../../../src/simulator/faults/fault.js'
-import type {TestCluster} from '../proxmox/cluster.js'
 import {fakeSsh} from '../network/fake-ssh.js'
 import {ImageServer} from '../network/image-server.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 import {runCommand, type RunOptions, type RunOutcome} from './run-command.js'
 
 /** A sequence of commands that run on a fresh cluster, with their results. */

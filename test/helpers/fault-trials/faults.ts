@@ -1,9 +1,9 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {repairRepository} from '../autopilot/restic-repair.js'
 import type {Dice} from '../placement/random-clusters.js'
 import {diskIn, filesOf, type TrialPart, type TrialService} from './services.js'
-import {repairRepository} from '../autopilot/restic-repair.js'
 
 export interface FaultPlace {
   readonly die: Dice

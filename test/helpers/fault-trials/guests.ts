@@ -1,12 +1,11 @@
-import {backupContents} from '../../../src/simulator/guest/backup-contents.js'
 import type {FixtureGuest} from '../../../src/simulator/fixtures/fixture.js'
+import {backupContents} from '../../../src/simulator/guest/backup-contents.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-
-import {pveFor, startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {lab} from '../placement/lab.js'
+import {dice, type Dice} from '../placement/random-clusters.js'
+import {pveFor, startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {TrialHome} from './home.js'
 import type {TrialReport} from './trials.js'
-import {dice, type Dice} from '../placement/random-clusters.js'
 
 interface Place {
   readonly cluster: TestCluster

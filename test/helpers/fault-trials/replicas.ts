@@ -1,13 +1,13 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import type {TestCluster} from '../proxmox/cluster.js'
 import {QUICK_PASSWORD} from '../backup/copy-lab.js'
+import type {Dice} from '../placement/random-clusters.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 import {changeByte} from './faults.js'
 import {filesOf} from './services.js'
-import type {Dice} from '../placement/random-clusters.js'
-import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 type Undo = () => void
 

@@ -1,16 +1,16 @@
+import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {execFileSync} from 'node:child_process'
+import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {pveFor, startCluster} from '../proxmox/cluster.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
 import {lab} from '../placement/lab.js'
+import type {Dice} from '../placement/random-clusters.js'
+import {pveFor, startCluster} from '../proxmox/cluster.js'
 import {TrialHome} from './home.js'
 import {archiveTamperer, resticTamperer, storageTamperer, type Tamperer} from './replicas.js'
 import {liveOn, makeService} from './services.js'
-import type {Dice} from '../placement/random-clusters.js'
-import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 export const DESTINATIONS = ['archive folder', 'restic repository', 'Proxmox storage'] as const
 export type DestinationName = (typeof DESTINATIONS)[number]

@@ -1,12 +1,12 @@
 import fs from 'node:fs'
 import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
+import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
+import type {Retained} from '../../../src/domain/backup/retention.js'
+import {marksByDefinition, ZONES} from '../autopilot/trials/retention-rules.js'
+import {dice, type Dice} from '../placement/random-clusters.js'
 import {FAULTS, type FaultPlace} from './faults.js'
 import {TrialHome, secondOf} from './home.js'
 import {contentsOf, liveOn, makeService, type TrialService} from './services.js'
-import type {Retained} from '../../../src/domain/backup/retention.js'
-import {dice, type Dice} from '../placement/random-clusters.js'
-import {marksByDefinition, ZONES} from '../autopilot/trials/retention-rules.js'
-import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 const HOUR_MS = 3_600_000
 const SERVICES = 10

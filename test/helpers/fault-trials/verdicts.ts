@@ -1,8 +1,8 @@
 import {isDeepStrictEqual} from 'node:util'
 import type {FindingCode, Backup} from '../../../src/autopilot/core/state/catalog-records.js'
+import {dice} from '../placement/random-clusters.js'
 import type {Tamperer} from './replicas.js'
 import {DESTINATIONS, openSite, type DestinationName, type Role, type Site} from './sites.js'
-import {dice} from '../placement/random-clusters.js'
 
 /** What the autopilot says about a destination that had two replicas. */
 interface Verdict {

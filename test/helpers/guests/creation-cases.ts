@@ -3,11 +3,10 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
-
 import {splitCommand} from '../../../src/domain/text/split-command.js'
+import type {RunOptions, RunOutcome} from '../cli/run-command.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {keepState} from '../proxmox/needed-privileges.js'
-import type {RunOptions, RunOutcome} from '../cli/run-command.js'
 
 export const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {TestCluster} from '../proxmox/cluster.js'
 
 /** Helpers that run guest commands and inspect the simulated cluster afterwards. */

@@ -1,6 +1,6 @@
 import 'reflect-metadata'
-import * as x509 from '@peculiar/x509'
 import {webcrypto} from 'node:crypto'
+import * as x509 from '@peculiar/x509'
 
 /** A key and certificate in the format of node:https, with the fingerprint that a client pins. */
 export interface TestCertificate {

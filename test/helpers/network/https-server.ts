@@ -1,7 +1,6 @@
-import https from 'node:https'
 import type {IncomingMessage, ServerResponse} from 'node:http'
+import https from 'node:https'
 import type {AddressInfo, Socket} from 'node:net'
-
 import type {TestCertificate} from './certificate.js'
 
 /** A request as it arrived. */

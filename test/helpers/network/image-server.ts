@@ -1,7 +1,6 @@
 import {createHash} from 'node:crypto'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
-
 import {ConfigFolder} from '../cli/config-folder.js'
 
 /** A web server with an image and a list of checksums, and a configuration that knows them as `lab-1`. */

@@ -1,14 +1,13 @@
 import {existsSync, mkdtempSync, readdirSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
-
 import type {GuestRecord} from '../../../src/simulator/kernel/state.js'
 import {fakeSsh} from '../network/fake-ssh.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 import {brokenAtRest} from '../proxmox/invariants.js'
 import {Oracle, meaningOf} from './placement-oracle.js'
 import {dice, type Dice} from './random-clusters.js'
 import {randomFixture, startRandomCluster, type PveVersion} from './random-fixtures.js'
-import type {TestCluster} from '../proxmox/cluster.js'
 
 /** The maximum number of guests on a node for an exhaustive placement search. */
 const MAX_TO_SEARCH = 6

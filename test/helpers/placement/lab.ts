@@ -1,5 +1,5 @@
-import type {Fixture, FixtureGuest} from '../../../src/simulator/fixtures/fixture.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
+import type {Fixture, FixtureGuest} from '../../../src/simulator/fixtures/fixture.js'
 import type {Interruption} from '../../../src/simulator/http/server.js'
 import type {SentRequest} from '../proxmox/cluster.js'
 

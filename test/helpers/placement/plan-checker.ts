@@ -1,6 +1,6 @@
-import type {PlacementPolicy} from '../../../src/domain/placement/reach.js'
 import type {PlannedMove} from '../../../src/domain/migration/plan.js'
 import type {PlacementFacts, PlacementGuest} from '../../../src/domain/placement/facts.js'
+import type {PlacementPolicy} from '../../../src/domain/placement/reach.js'
 import type {Dice} from './random-clusters.js'
 
 /** Checks plans against the placement rules, independently of the planner. */

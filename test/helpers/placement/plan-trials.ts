@@ -1,7 +1,7 @@
-import {PLACEMENT_POLICY, type PlacementPolicy} from '../../../src/domain/placement/reach.js'
 import {planMoves, type MovePlan} from '../../../src/domain/migration/plan.js'
 import {planReturn} from '../../../src/domain/migration/return.js'
 import type {PlacementFacts} from '../../../src/domain/placement/facts.js'
+import {PLACEMENT_POLICY, type PlacementPolicy} from '../../../src/domain/placement/reach.js'
 import {mayLeave, mostThatLeave, playMoves, staticFaults, tiedTo, tieFaults} from './plan-checker.js'
 import {dice, randomCluster, type Dice} from './random-clusters.js'
 

@@ -1,4 +1,3 @@
-import type {HaRules, NodeAffinity, ResourceAffinity} from '../../../src/domain/placement/ha-rules.js'
 import type {
   DeviceNeed,
   DiskNeed,
@@ -6,6 +5,7 @@ import type {
   PlacementGuest,
   PlacementNode,
 } from '../../../src/domain/placement/facts.js'
+import type {HaRules, NodeAffinity, ResourceAffinity} from '../../../src/domain/placement/ha-rules.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 
 const GIB = 2 ** 30

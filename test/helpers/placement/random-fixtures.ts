@@ -1,6 +1,6 @@
+import {DEMO_TOKEN} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture, FixtureGuest, FixtureStorage} from '../../../src/simulator/fixtures/fixture.js'
 import type {SnapshotRecord} from '../../../src/simulator/kernel/state.js'
-import {DEMO_TOKEN} from '../../../src/simulator/fixtures/demo.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {dice, type Dice} from './random-clusters.js'
 

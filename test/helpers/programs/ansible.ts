@@ -3,7 +3,6 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-
 import type {Simulator} from '../../../src/simulator/start-simulator.js'
 
 const PLAYBOOK = fileURLToPath(new URL('../../fixtures/ansible-guests.yaml', import.meta.url))

@@ -1,6 +1,6 @@
+import {spawnSync} from 'node:child_process'
 import axe, {type AxeResults} from 'axe-core'
 import {expect} from 'chai'
-import {spawnSync} from 'node:child_process'
 import {chromium, type Browser, type Page} from 'playwright-core'
 
 export const PHONE = {width: 390, height: 844}

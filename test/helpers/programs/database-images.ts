@@ -2,8 +2,8 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
-import type {TestDocker} from './docker.js'
 import {removeFolder} from '../files/remove-folder.js'
+import type {TestDocker} from './docker.js'
 
 /** The user and group of the servers, as in the official images. */
 export const DATABASE_UID = 999

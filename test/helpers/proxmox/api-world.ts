@@ -1,12 +1,12 @@
+import type {PveVersion} from '../../../src/schema/release.js'
+import {loadSchema} from '../../../src/schema/schema.js'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {findFixture, loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {PveError} from '../../../src/simulator/kernel/pve-error.js'
 import {Router} from '../../../src/simulator/kernel/router.js'
-import {quorumGate, ringDelay} from '../../../src/simulator/quorum/gate.js'
 import {openWorld, type World} from '../../../src/simulator/kernel/world.js'
-import type {PveVersion} from '../../../src/schema/release.js'
-import {loadSchema} from '../../../src/schema/schema.js'
+import {quorumGate, ringDelay} from '../../../src/simulator/quorum/gate.js'
 
 export type Answer = ReturnType<typeof JSON.parse>
 

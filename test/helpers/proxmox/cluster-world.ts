@@ -1,3 +1,5 @@
+import type {PveVersion} from '../../../src/schema/release.js'
+import {loadSchema} from '../../../src/schema/schema.js'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {findFixture, loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
@@ -6,9 +8,6 @@ import {PveError} from '../../../src/simulator/kernel/pve-error.js'
 import {ProxyError, Router} from '../../../src/simulator/kernel/router.js'
 import {openWorld, type World} from '../../../src/simulator/kernel/world.js'
 import {quorumGate, ringDelay} from '../../../src/simulator/quorum/gate.js'
-import type {PveVersion} from '../../../src/schema/release.js'
-import {loadSchema} from '../../../src/schema/schema.js'
-
 import type {Answer} from './api-world.js'
 
 export type Params = Readonly<Record<string, number | string>>

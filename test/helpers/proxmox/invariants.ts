@@ -1,9 +1,8 @@
 import {volumeKey, type GuestConfig, type GuestRecord, type StorageRecord} from '../../../src/simulator/kernel/state.js'
+import type {World} from '../../../src/simulator/kernel/world.js'
 import {findVolume} from '../../../src/simulator/storage/volumes.js'
 import {DISK_KEY, volumeOf} from '../../../src/simulator/views/disks.js'
 import {isEnabledOn, isShared} from '../../../src/simulator/views/node-figures.js'
-
-import type {World} from '../../../src/simulator/kernel/world.js'
 
 /** Checks the invariants that must hold at all times, even after interruptions. Returns one line per violation. */
 export function brokenInvariants(world: World): string[] {

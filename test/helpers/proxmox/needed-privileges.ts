@@ -2,8 +2,8 @@ import {routes} from '../../../src/simulator/api/routes.js'
 import {startBackupScheduler} from '../../../src/simulator/backup/scheduler.js'
 import {startHighAvailability} from '../../../src/simulator/ha/start.js'
 import type {State} from '../../../src/simulator/kernel/state.js'
-import type {TestCluster} from './cluster.js'
 import {steady, type Performance} from '../cli/transcript.js'
+import type {TestCluster} from './cluster.js'
 
 /** `/vms VM.Audit`: a privilege on a top path and all below. */
 export type Grant = string

@@ -1,6 +1,6 @@
-import {startCluster, type TestCluster} from './cluster.js'
-import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {empty} from '../../../src/simulator/fixtures/demo.js'
+import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
+import {startCluster, type TestCluster} from './cluster.js'
 
 /** A simulated server, by default a fresh installation. */
 export class NewServer {

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
-
+import type {Schema} from '../../../src/schema/schema.js'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
+import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {PveError} from '../../../src/simulator/kernel/pve-error.js'
@@ -9,9 +10,6 @@ import {ProxyError, Router} from '../../../src/simulator/kernel/router.js'
 import {openWorld, type World} from '../../../src/simulator/kernel/world.js'
 import {quorumGate, ringDelay} from '../../../src/simulator/quorum/gate.js'
 import {brokenAtRest, brokenInvariants} from './invariants.js'
-
-import type {Schema} from '../../../src/schema/schema.js'
-import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 
 const GIB = 1024 ** 3
 const NODES = ['pve1', 'pve2', 'pve3']

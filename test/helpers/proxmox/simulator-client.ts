@@ -1,6 +1,5 @@
 import https from 'node:https'
 import {gunzipSync} from 'node:zlib'
-
 import type {Simulator} from '../../../src/simulator/start-simulator.js'
 
 export interface SimulatorReply {

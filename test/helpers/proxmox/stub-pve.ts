@@ -1,12 +1,11 @@
 import {okAsync} from 'neverthrow'
 import {createSandbox, type SinonStubbedInstance} from 'sinon'
-
+import {imageReader} from '../../../src/cli/process/image-reader.js'
 import type {Connection} from '../../../src/proxmox/connection.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {Pve, type Timing} from '../../../src/repositories/pve.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {FakeClock} from '../time/fake-clock.js'
-import {imageReader} from '../../../src/cli/process/image-reader.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T

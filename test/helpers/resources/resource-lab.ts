@@ -1,9 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import type {TestCluster} from '../proxmox/cluster.js'
-import type {ResourceFolder} from './resources.js'
 import {clientOf} from '../proxmox/simulator-client.js'
+import type {ResourceFolder} from './resources.js'
 
 /** Builds and reads the configuration of the `demo` cluster with raw API requests, independently of the resource kinds. */
 

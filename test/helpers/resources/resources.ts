@@ -1,9 +1,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
-import type {TestCluster} from '../proxmox/cluster.js'
 import type {RunOutcome} from '../cli/run-command.js'
+import type {TestCluster} from '../proxmox/cluster.js'
 
 /** A folder of resource files with its own configuration and history, and the commands that work on it. */
 export class ResourceFolder {

@@ -1,10 +1,9 @@
 import fs from 'node:fs'
 import {isDeepStrictEqual} from 'node:util'
-
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import type {TestCluster} from '../proxmox/cluster.js'
-import {buildResources, rawResources, send} from './resource-lab.js'
 import {clientOf} from '../proxmox/simulator-client.js'
+import {buildResources, rawResources, send} from './resource-lab.js'
 
 /** Builds and reads everything that resource files can describe, with raw API requests. */
 

@@ -1,6 +1,6 @@
-import type * as Xterm from '@xterm/headless'
 import {spawn, type ChildProcess} from 'node:child_process'
 import {createRequire} from 'node:module'
+import type * as Xterm from '@xterm/headless'
 
 /** A shell command on a pseudo-terminal of its own. */
 export class PtySession {

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
-import {err, okAsync, ResultAsync} from 'neverthrow'
 import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {once} from 'node:events'
+import {expect} from 'chai'
+import {err, okAsync, ResultAsync} from 'neverthrow'
 import type {SinonStubbedInstance} from 'sinon'
-
 import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {ConsoleRepository, type WaitingConsole} from '../../../src/repositories/guest/console.js'

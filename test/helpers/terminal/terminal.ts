@@ -1,9 +1,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
-import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {HOMELAB} from '../cli/program.js'
+import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {PtySession} from './pty.js'
 
 /** Gives a suite of terminal tests a cluster and a home folder, and removes both afterwards. */

@@ -1,7 +1,7 @@
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
+import {ConfigFolder} from '../cli/config-folder.js'
 import type {RunningCommand} from '../cli/run-command.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
-import {ConfigFolder} from '../cli/config-folder.js'
 import {UpdatingGuests} from './updating-guests.js'
 
 export const GOOD = 'mv new version'

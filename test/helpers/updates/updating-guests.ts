@@ -6,9 +6,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import type {GuestSystem} from '../../../src/simulator/qemu/agent/guest-system.js'
-import type {SentRequest} from '../proxmox/cluster.js'
-import {ALLOW_SSH} from '../network/fake-ssh.js'
 import {thisMachine} from '../guests/guest-system.js'
+import {ALLOW_SSH} from '../network/fake-ssh.js'
+import type {SentRequest} from '../proxmox/cluster.js'
 
 /** Imitates Debian's apt. `postinst` is the install script of the new version. */
 const APT = `#!/bin/sh

@@ -1,15 +1,15 @@
 import {err, ok, type Result} from 'neverthrow'
-import type {NodeView, UpgradeRules} from '../../../src/autopilot/updates/nodes/upgrade.js'
-import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
-import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/updates/nodes/runs.js'
-import {Killed, Mortal} from '../placement/drain-lab.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
-import {StubAutopilot} from '../autopilot/stub-autopilot.js'
-import {FakeClock} from '../time/fake-clock.js'
+import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/updates/nodes/runs.js'
+import type {NodeView, UpgradeRules} from '../../../src/autopilot/updates/nodes/upgrade.js'
+import {failure, type Failure} from '../../../src/domain/failure.js'
 import {memoryDatabase} from '../autopilot/memory-database.js'
+import {StubAutopilot} from '../autopilot/stub-autopilot.js'
+import {Killed, Mortal} from '../placement/drain-lab.js'
 import {dice} from '../placement/random-clusters.js'
+import {FakeClock} from '../time/fake-clock.js'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS

@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-import path from 'node:path'
 import type {ServerResponse} from 'node:http'
-
-import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import path from 'node:path'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('logging in', () => {
   let cluster: TestCluster

@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {parseRecordedUses, type RecordedUse} from '../../../src/domain/access/command-privileges.js'
 import {RECORDED_PRIVILEGES} from '../../../src/domain/access/recorded-privileges.js'
-import {commandIn, recordPrivileges} from './record-privileges.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 import {readScenes, type Scene} from '../../helpers/cli/transcript.js'
+import {commandIn, recordPrivileges} from './record-privileges.js'
 
 type Release = keyof typeof RECORDED_PRIVILEGES
 

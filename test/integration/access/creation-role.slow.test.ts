@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {parseRecordedUses} from '../../../src/domain/access/command-privileges.js'
 import {creationGrants} from '../../../src/domain/access/creation-privileges.js'
 import {RECORDED_PRIVILEGES} from '../../../src/domain/access/recorded-privileges.js'

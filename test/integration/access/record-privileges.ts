@@ -1,10 +1,10 @@
-import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {parseCommandLine, type CommandLine} from '../../../src/domain/access/command-line.js'
 import {grantsFor, UNKNOWN, type RecordedUse} from '../../../src/domain/access/command-privileges.js'
-import {startCluster} from '../../helpers/proxmox/cluster.js'
-import {NeededPrivileges} from '../../helpers/proxmox/needed-privileges.js'
+import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 import {playScene, type Perform, type Scene} from '../../helpers/cli/transcript.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {NeededPrivileges} from '../../helpers/proxmox/needed-privileges.js'
 
 type Commands = Awaited<ReturnType<typeof allCommands>>
 

@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {loginDigest} from '../../../src/autopilot/cli/cluster-context.js'
 import {LoginWatch} from '../../../src/autopilot/server/daemon/login-watch.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('logging in again', () => {
   const WITH_PASSWORD = '--user root@pam --secret-stdin --create-token'

@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const PASSWORD = 'correct-horse-battery'
 const WRONG_SECRET = '99999999-9999-4999-8999-999999999999'

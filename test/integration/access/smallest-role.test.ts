@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {KEY} from '../../helpers/guests/creation-cases.js'

@@ -1,15 +1,15 @@
-import {expect} from 'chai'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
+import {expect} from 'chai'
 import {parse} from 'yaml'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 
 const FILE = 'homelab-autopilot.yaml'
 

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {OTHER_VM} from '../../helpers/guests/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 interface Row {
   readonly name: string

@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {manifestText} from '../../../src/autopilot/destinations/archive/manifest.js'
-import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
+import {expect} from 'chai'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {manifestText} from '../../../src/autopilot/destinations/archive/manifest.js'
+import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
+import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('autopilot', () => {

@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {X509Certificate} from 'node:crypto'
 import {once} from 'node:events'
 import http from 'node:http'
@@ -6,7 +5,7 @@ import https from 'node:https'
 import net from 'node:net'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
-
+import {expect} from 'chai'
 import {makeCertificate} from '../../../src/simulator/http/certificate.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'

@@ -1,15 +1,14 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import {processIdentity} from '../../../src/config/process/identity.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const KEY = 'A'.repeat(43)
 const SETTINGS = 'backup: {storage: nas}\nservices: [{name: dns, type: vm}]\n'

@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('following the hints of a failed restore', () => {
   let cluster: TestCluster

@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 import {answer} from '../../helpers/cli/transcript.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 
 const DAY_MS = 86_400_000
 const PHOTOS = ['a.jpg', 'b.jpg', 'c.jpg', 'd.jpg', 'e.jpg', 'f.jpg']

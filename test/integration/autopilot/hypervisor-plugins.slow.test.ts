@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunningCommand} from '../../helpers/cli/run-command.js'
 

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {freePort} from '../../helpers/network/free-port.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {freePort} from '../../helpers/network/free-port.js'
 
 describe('autopilot init --start without a cluster', () => {
   let home: ConfigFolder

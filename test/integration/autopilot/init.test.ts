@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
-import {initQuestions} from '../../../src/autopilot/setup/init/questions.js'
 import type {ServiceEstimate} from '../../../src/autopilot/destinations/estimate/storage.js'
+import {initQuestions} from '../../../src/autopilot/setup/init/questions.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('autopilot init with a config file for another cluster', () => {
   let trial: TestCluster

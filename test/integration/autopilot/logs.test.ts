@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {DaemonLog} from '../../../src/autopilot/cli/log/file.js'
 import {DaemonRecords} from '../../../src/autopilot/core/state/daemons.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 

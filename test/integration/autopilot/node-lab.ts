@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {ALLOW_SSH, HA_MANAGER} from '../../helpers/network/fake-ssh.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
+import {ALLOW_SSH, HA_MANAGER} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** What the nodes have in their PATH; each has a folder of its own. */
 const PROGRAMS = {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 interface Outcome {
   readonly target: string

@@ -15,9 +15,9 @@ import {NodeRepository} from '../../../src/repositories/node/nodes.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const HOUR = 3600
 const {signal} = new AbortController()

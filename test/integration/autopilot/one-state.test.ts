@@ -2,9 +2,9 @@ import {expect} from 'chai'
 import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import type {AuditReport} from '../../../src/domain/audit/report.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {DATA_DISK, HOUR, StateLab, VMIDS} from './state-lab.js'
 import {dice} from '../../helpers/placement/random-clusters.js'
 import {scaled} from '../../helpers/rounds/scale.js'
+import {DATA_DISK, HOUR, StateLab, VMIDS} from './state-lab.js'
 
 interface HistoryEvent {
   readonly name: string

@@ -2,9 +2,9 @@ import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {scaled} from '../../helpers/rounds/scale.js'
 
 const DAY_SECONDS = 86_400

@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {ALLOW_SSH, fakeSsh} from '../../helpers/network/fake-ssh.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {ALLOW_SSH, fakeSsh} from '../../helpers/network/fake-ssh.js'
 
 const CONTAINER = {
   Id: 'a1',

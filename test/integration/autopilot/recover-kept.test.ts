@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 

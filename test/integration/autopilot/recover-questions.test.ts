@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {answer} from '../../helpers/cli/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('the questions of autopilot recover without a source', () => {
   let cluster: TestCluster

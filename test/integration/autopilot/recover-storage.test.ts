@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {answer} from '../../helpers/cli/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {send} from '../../helpers/resources/resource-lab.js'
 
 const DAY_SECONDS = 86_400

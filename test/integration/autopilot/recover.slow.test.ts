@@ -1,15 +1,15 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {PassThrough} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
+import {expect} from 'chai'
 import {withMapping} from '../../../src/autopilot/restore/recover/finish.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
 import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 interface Report {
   readonly run: string

@@ -1,18 +1,18 @@
-import {expect} from 'chai'
 import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {parse} from 'yaml'
+import {variablesOf} from '../../../src/autopilot/core/config-context.js'
+import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bundle/node-files.js'
 import {kitYaml, readKit} from '../../../src/autopilot/restore/kit/file.js'
 import {destinationConfig, installSsh, writeFiles} from '../../../src/autopilot/restore/recover/working-config.js'
-import {variablesOf} from '../../../src/autopilot/core/config-context.js'
-import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
-import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bundle/node-files.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {answer} from '../../helpers/cli/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('the recovery bundle and the kit', () => {
   let cluster: TestCluster

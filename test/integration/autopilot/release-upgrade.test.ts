@@ -13,10 +13,10 @@ import {planGuestRestore} from '../../../src/autopilot/platforms/proxmox/restore
 import {uidOf} from '../../../src/domain/guest/identity.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
-import {guestService} from '../../helpers/autopilot/storage-lab.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {guestService} from '../../helpers/autopilot/storage-lab.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const DAY = 86_400
 const IN_JOB = [guestService('git', 'vm', {vmid: 101}), guestService('dns', 'lxc', {vmid: 200})]

@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {lab} from '../../helpers/placement/lab.js'
+import {expect} from 'chai'
 import {OTHER_VM} from '../../helpers/guests/other-identity.js'
+import {lab} from '../../helpers/placement/lab.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const GUESTS = 32
 /** Fewer than there are guests, so that a single request per guest exceeds it. */

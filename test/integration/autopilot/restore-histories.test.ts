@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import fc from 'fast-check'
 import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {runCommand} from '../../helpers/cli/run-command.js'

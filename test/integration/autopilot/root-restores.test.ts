@@ -1,14 +1,14 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {Recovery, RestoreProgress} from '../../../src/autopilot/core/drivers/restorer.js'
 import {recoverGuest} from '../../../src/autopilot/platforms/proxmox/recover-guest.js'
 import {nodeShell} from '../../../src/cli/node/node-shell.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import {guestService} from '../../helpers/autopilot/storage-lab.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const [HOME_ASSISTANT, WINDOWS, NAS, TALOS, MEDIA, VPN, UNLIMITED] = [100, 101, 102, 104, 200, 204, 205]
 const [ROUTER, DNS] = [103, 202]

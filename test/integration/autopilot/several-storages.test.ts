@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import {OTHER_VM} from '../../helpers/guests/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const FILE = 'homelab-autopilot.yaml'
 

@@ -9,10 +9,10 @@ import {nextDue} from '../../../src/domain/job/last-run.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import {MemoryCredentials} from '../../helpers/autopilot/memory-credentials.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 export const HOUR = 3600
 export const VMIDS = {wiki: 100, gallery: 200, shop: 201}

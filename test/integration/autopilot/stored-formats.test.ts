@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 
 const FIXTURE = 'test/fixtures/autopilot/version-0.1.0/installation.tar.gz'

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import {setImmediate} from 'node:timers/promises'
+import {expect} from 'chai'
 import type {AuditCode} from '../../../src/domain/audit/codes.js'
 import type {AuditReport} from '../../../src/domain/audit/report.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import type {AuditReport} from '../../../src/domain/audit/report.js'
+import {OTHER_CONTAINER, OTHER_VM} from '../../helpers/guests/other-identity.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
-import {OTHER_CONTAINER, OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 

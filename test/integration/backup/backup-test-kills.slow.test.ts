@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import {once} from 'node:events'
+import {expect} from 'chai'
 import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {BackupTest} from '../../../src/domain/restore-test/result.js'
 import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
 import {runProcess} from '../../helpers/cli/run-process.js'

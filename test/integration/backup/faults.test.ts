@@ -1,20 +1,18 @@
 import {expect} from 'chai'
-
-import {systemClock} from '../../../src/domain/time/clock.js'
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
+import type {FailureKind} from '../../../src/domain/failure.js'
 import {Secret} from '../../../src/domain/text/secret.js'
+import {systemClock} from '../../../src/domain/time/clock.js'
 import {openConnection} from '../../../src/proxmox/connection.js'
+import {Pve} from '../../../src/repositories/pve.js'
+import type {PveVersion} from '../../../src/schema/release.js'
+import {BackupRunService} from '../../../src/services/backup/run.js'
 import type {BackupMade} from '../../../src/services/backup/verify.js'
+import {BackupWatch} from '../../../src/services/backup/watch.js'
+import {GuestService} from '../../../src/services/lookup/guests.js'
+import type {Interruption} from '../../../src/simulator/http/server.js'
 import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
-import {Pve} from '../../../src/repositories/pve.js'
-import {externalNetwork} from '../../../src/cli/process/external-network.js'
-import {BackupWatch} from '../../../src/services/backup/watch.js'
-import {BackupRunService} from '../../../src/services/backup/run.js'
-import {GuestService} from '../../../src/services/lookup/guests.js'
-
-import type {Interruption} from '../../../src/simulator/http/server.js'
-import type {FailureKind} from '../../../src/domain/failure.js'
-import type {PveVersion} from '../../../src/schema/release.js'
 
 /** Both on pve2, which shares the storages with pve1; the others are busy with something else. */
 const GUESTS = {qemu: {vmid: 101, other: 103}, lxc: {vmid: 201, other: 103}} as const

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
-import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import {withUploadMark} from '../../../src/domain/backup/upload-mark.js'
+import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

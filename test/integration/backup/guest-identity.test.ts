@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {uidOf} from '../../../src/domain/guest/identity.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const OTHER = 'rtime=1,uid=bbbbbbbbbbbbbbbbbbbb'
 

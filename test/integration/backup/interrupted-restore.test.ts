@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const START = /the VM is stopped\. .*: homelab proxmox task wait 'UPID:\S+' && homelab proxmox vm start 100/
 

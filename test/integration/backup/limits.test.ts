@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
-import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('a backup at the retention limit, without Datastore.Allocate', () => {
   let lab: StorageLab

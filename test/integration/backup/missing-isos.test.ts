@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const ISO = 'local:iso/debian-12.7.0-amd64-netinst.iso'
 

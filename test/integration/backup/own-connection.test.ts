@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {Pve} from '../../../src/repositories/pve.js'
 import {BackupRestoreService} from '../../../src/services/backup/restore.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'

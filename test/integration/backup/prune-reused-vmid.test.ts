@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import {OTHER_CONTAINER, OTHER_VM} from '../../helpers/guests/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('pruning the backups of guests that share a VMID', () => {
   let cluster: TestCluster

@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-
 import {optionText} from '../../../src/domain/job/job.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

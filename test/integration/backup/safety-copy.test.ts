@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 for (const storage of ['nas', 'pbs'] as const) {
   describe(`the safety copy of a restore in place, on ${storage}`, () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {markOf, serviceIn} from '../../../src/domain/backup/autopilot-mark.js'
 import {withUploadMark} from '../../../src/domain/backup/upload-mark.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'

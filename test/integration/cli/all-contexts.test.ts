@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('--all-contexts', () => {
   let home: TestCluster, attic: TestCluster, parents: TestCluster

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {runCommand} from '../../helpers/cli/run-command.js'
 
 interface ErrorDocument {

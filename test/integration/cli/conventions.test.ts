@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {listResultFields} from '../../../src/cli/result-fields.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** Old spellings of flags, and the commands in which the word has another meaning. */
 const OLD_FLAGS = {

@@ -1,8 +1,7 @@
-import {captureOutput} from '@oclif/test'
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
-
+import {captureOutput} from '@oclif/test'
+import {expect} from 'chai'
 import type {BaseCommand} from '../../../src/cli/base-command.js'
 import {dryRunFlag} from '../../../src/cli/flags.js'
 import {globalFlags} from '../../../src/cli/global-flags.js'

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-
+import {expect} from 'chai'
 import {parseCommandLine, unknownFlag} from '../../../src/domain/access/command-line.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {allCommands} from '../../helpers/cli/run-command.js'

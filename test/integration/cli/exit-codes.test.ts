@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import type {RunOptions} from '../../helpers/cli/run-command.js'
 import {shellWord} from '../../../src/domain/text/shell-words.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const CREATE = ['proxmox', 'vm', 'create', 'web', 'ubuntu-22.04']
 

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
 import {startCluster, type Interceptor, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {keepState} from '../../helpers/proxmox/needed-privileges.js'

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import {fullWords} from '../../../src/cli/main.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const JQ = 'use --jq EXPR to format the output; --json shows the available fields'
 const METHOD = 'the method is part of the command (get, post, put or delete): homelab proxmox api get PATH'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {FIRST_STEPS, TOPIC_GROUPS, TOPICS} from '../../../src/cli/help-topics.js'
 import {parseCommandLine} from '../../../src/domain/access/command-line.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 /** The headings of a help page, in their order. */

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {allCommands} from '../../helpers/cli/run-command.js'
 
 const FLAG = /(?<![\w-])--[a-z][a-z\d-]*/g

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 async function fieldsInHelp(words: readonly string[]): Promise<string[]> {
   const {stdout} = await runCommand([...words, '--help'])

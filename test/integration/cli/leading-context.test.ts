@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {fullWords} from '../../../src/cli/main.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 

@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import {execFile, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import {promisify} from 'node:util'
-
-import {startCluster} from '../../helpers/proxmox/cluster.js'
-import {lab} from '../../helpers/placement/lab.js'
+import {expect} from 'chai'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
+import {lab} from '../../helpers/placement/lab.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('output that cannot be written', () => {
   for (const argv of [['--version'], ['help', 'exit-codes', '--json'], ['context', 'list', '--json']]) {

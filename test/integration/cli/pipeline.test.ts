@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

@@ -4,10 +4,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {HOMELAB} from '../../helpers/cli/program.js'
 import {configuration} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('a script', () => {
   let cluster: TestCluster

@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const TASKS = ['1', '2'].map((pid) => `UPID:pve1:0000000${pid}:00000001:65000000:qmstart:100:root@pam:`)
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {COMMON_FLAGS} from '../../../src/cli/common-flags.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 

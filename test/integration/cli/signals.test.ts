@@ -1,7 +1,6 @@
+import {Config} from '@oclif/core'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {Config} from '@oclif/core'
-
 import {BaseCommand} from '../../../src/cli/base-command.js'
 import {waitFlags} from '../../../src/cli/flags.js'
 import type {Runtime, StopSignal} from '../../../src/cli/process/runtime.js'

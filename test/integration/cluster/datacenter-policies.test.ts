@@ -1,9 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {DeployedAccess} from '../../../src/autopilot/setup/deploy/access.js'
 import {haObstacle} from '../../../src/domain/placement/ha-rules.js'
+import type {Prose} from '../../../src/domain/text/advice.js'
+import {formatDate} from '../../../src/domain/time/format.js'
 import type {Pve} from '../../../src/repositories/pve.js'
 import {AccessService} from '../../../src/services/access/tokens.js'
 import {VmidPicker} from '../../../src/services/create/free-vmid.js'
@@ -13,8 +15,6 @@ import {PlacementFactsService} from '../../../src/services/placement/facts.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
-import type {Prose} from '../../../src/domain/text/advice.js'
-import {formatDate} from '../../../src/domain/time/format.js'
 
 const DAY = 24 * 3600
 const NO_DEADLINE = {deadline: Number.POSITIVE_INFINITY}

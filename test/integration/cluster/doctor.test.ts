@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
-
+import {expect} from 'chai'
 import type {CheckedDiagnosis} from '../../../src/domain/doctor/finding.js'
 import {selfSigned} from '../../helpers/network/certificate.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {FixtureStorage} from '../../../src/simulator/fixtures/fixture.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const TANK: FixtureStorage = {
   storage: 'tank',

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('environment variables with Windows line endings', () => {

@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import dns from 'node:dns'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {connectProxy, type ConnectProxy} from '../../helpers/network/connect-proxy.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

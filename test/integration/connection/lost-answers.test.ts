@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {setTimeout as sleep} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import type {Interruption} from '../../../src/simulator/http/server.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

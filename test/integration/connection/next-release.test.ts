@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {NEW_KEY, NEW_STORAGE, playNextRelease} from '../../helpers/proxmox/next-release.js'
 
 describe('an invented Proxmox VE 11.0', () => {

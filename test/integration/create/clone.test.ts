@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {planClone} from '../../../src/services/create/clone.js'
+import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {ContainerSourceService} from '../../../src/services/create/container-source.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

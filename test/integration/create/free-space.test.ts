@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import type {StorageRecord} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** The demo's thin storage has 800 GiB on each node; its biggest VM there, db, has a disk of 64 GiB. */
 describe('free space for new guests', () => {

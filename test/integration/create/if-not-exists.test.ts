@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import path from 'node:path'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {ImageServer} from '../../helpers/network/image-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 

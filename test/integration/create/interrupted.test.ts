@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

@@ -1,11 +1,9 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {CONTAINERS} from '../../../src/services/create/container.js'
 import {planGuests} from '../../../src/services/create/create.js'
-
 import type {ContainerCreateRequest} from '../../../src/services/create/request.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
+import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'

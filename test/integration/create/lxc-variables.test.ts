@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseVariables} from '../../../src/domain/guest-config/variables.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

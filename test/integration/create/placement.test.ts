@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {mkdtempSync, rmSync, writeFileSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

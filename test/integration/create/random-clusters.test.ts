@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {drainTrial, explainTrial} from '../../helpers/placement/cluster-trials.js'
 
 // Seeds that once went wrong; `npm run test:long` tries many more.

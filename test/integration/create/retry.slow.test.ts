@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import type {SentRequest} from '../../helpers/proxmox/cluster.js'
 import {CREATIONS, startCreationLab, type CreationLab} from '../../helpers/guests/creation-cases.js'
+import type {SentRequest} from '../../helpers/proxmox/cluster.js'
 
 const BROKEN = {status: 500, reason: 'broken on purpose', body: ''}
 const isWrite = ({method}: SentRequest): boolean => method !== 'GET'

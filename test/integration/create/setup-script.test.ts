@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

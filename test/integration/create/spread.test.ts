@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {keepState} from '../../helpers/proxmox/needed-privileges.js'

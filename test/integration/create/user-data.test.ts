@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {Tty} from '../../../src/simulator/console/tty.js'
 import {NewServer, withRoles} from '../../helpers/proxmox/new-server.js'
 

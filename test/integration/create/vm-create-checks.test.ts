@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 describe('what Proxmox VE would refuse when a guest is created', () => {

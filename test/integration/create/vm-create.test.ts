@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
-import {vmRequest} from '../../helpers/guests/vm-request.js'
 import {planGuests} from '../../../src/services/create/create.js'
 import {VMS} from '../../../src/services/create/vm.js'
+import {vmRequest} from '../../helpers/guests/vm-request.js'
+import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 
 describe('vm create on a cluster', () => {
   let cluster: TestCluster

@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import type {EsxiVm} from '../../../src/simulator/import/esxi-host.js'
-import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ovaFile, ovfDescriptor} from '../../helpers/guests/ova.js'
+import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const GIB = 2 ** 30
 const SERVER = '192.0.2.30'

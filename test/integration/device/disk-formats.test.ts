@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('disks on file storages', () => {
   let cluster: TestCluster

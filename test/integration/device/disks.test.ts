@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
-import {DISK_STORAGES, storageFixture, type DiskStorage} from '../../helpers/proxmox/storage-fixture.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES, type Release} from '../../helpers/proxmox/releases.js'
+import {DISK_STORAGES, storageFixture, type DiskStorage} from '../../helpers/proxmox/storage-fixture.js'
 
 const GIB = 2 ** 30
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('devices with a pending change', () => {

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {PtySession} from '../../helpers/terminal/pty.js'
 
 describe('the demos', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
 import {ExampleScripts} from '../../helpers/cli/example-scripts.js'
 import {recordSteps} from '../../helpers/cli/script-steps.js'

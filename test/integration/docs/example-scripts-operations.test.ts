@@ -3,12 +3,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {parse} from 'yaml'
-
 import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
 import {guestMachine} from '../../../src/simulator/system/machines.js'
 import {ExampleScripts} from '../../helpers/cli/example-scripts.js'
-import {thisMachine} from '../../helpers/guests/guest-system.js'
 import {HOMELAB} from '../../helpers/cli/program.js'
+import {thisMachine} from '../../helpers/guests/guest-system.js'
 
 /**
  * Simulated guests have no package managers, and cannot execute files. This `homelab` replaces the command of `lxc exec`:

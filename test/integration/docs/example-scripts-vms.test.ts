@@ -4,7 +4,6 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import {gzipSync} from 'node:zlib'
 import {expect} from 'chai'
-
 import {untilHangup} from '../../../src/simulator/console/login-shell.js'
 import {Tty} from '../../../src/simulator/console/tty.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** In the order in which a new user might try them: later examples use the VM that the first one creates. */

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-
+import {expect} from 'chai'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'

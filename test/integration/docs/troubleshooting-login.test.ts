@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
-
+import {expect} from 'chai'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 interface Entry {
   cause(): Promise<unknown>

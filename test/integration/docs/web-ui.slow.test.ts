@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {playScene, setStage} from '../../helpers/cli/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const page = fs.readFileSync(new URL('../../../docs/guides/cluster/from-the-web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */

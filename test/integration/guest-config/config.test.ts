@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import type {RunOptions} from '../../helpers/cli/run-command.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES, SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {

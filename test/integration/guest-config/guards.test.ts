@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('guards that several commands share', () => {
   let cluster: TestCluster

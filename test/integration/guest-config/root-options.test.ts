@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 const MEDIA =

@@ -1,8 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {expect} from 'chai'
-
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder} from '../../helpers/resources/resources.js'

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {seededRandom} from '../../helpers/autopilot/inspected-service.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {scaled} from '../../helpers/rounds/scale.js'
 
 const VMID = 100

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {useTerminal} from '../../helpers/terminal/terminal.js'
 
 describe('deleting at a terminal', () => {

@@ -1,12 +1,11 @@
 import {expect} from 'chai'
 import {parse} from 'yaml'
-
 import {groupsOf} from '../../../src/domain/guest/hosts.js'
 import type {HostList} from '../../../src/services/guest/hosts.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {HOSTILE_HOST_NAMES, hostileGuests} from '../../helpers/guests/hostile-guests.js'
 import {lab} from '../../helpers/placement/lab.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const AGENT = '/nodes/*/qemu/100/agent/network-get-interfaces'
 const NIC_MAC = 'bc:24:11:00:01:00'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {lab, RequestCounter} from '../../helpers/placement/lab.js'
-import {clientOf} from '../../helpers/proxmox/simulator-client.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES, type Release} from '../../helpers/proxmox/releases.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 /** How many requests a connection sends to an endpoint at a time, at most (docs/proxmox/api.md, "Load"). */
 const MAX_REQUESTS = 8

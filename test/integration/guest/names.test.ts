@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {mkdtempSync, rmSync, writeFileSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import {join} from 'node:path'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('names of guests', () => {

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** Values of required arguments, other than the guest. */
 const ARGUMENTS: Record<string, string> = {

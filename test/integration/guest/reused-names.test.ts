@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {nameTrials} from '../../helpers/guests/name-trials.js'
 
 // `npm run test:long` tries a thousand orders.

@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('--web', () => {

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {mkdtempSync, readdirSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {systemClock, type Clock} from '../../../src/domain/time/clock.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'

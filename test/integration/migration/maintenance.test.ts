@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {expect} from 'chai'
 import {queueCommand} from '../../../src/simulator/ha/resources.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 describe('maintenance of a node', () => {
   let cluster: TestCluster

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import net from 'node:net'
-
+import {expect} from 'chai'
+import {answer} from '../../helpers/cli/transcript.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder} from '../../helpers/resources/resources.js'
-import {answer} from '../../helpers/cli/transcript.js'
 
 const OPTIONS = '/cluster/firewall/options'
 const FIREWALL = `kind: firewall

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {send} from '../../helpers/resources/resource-lab.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'

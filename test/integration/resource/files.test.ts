@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {lab, RequestCounter} from '../../helpers/placement/lab.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 describe('resource files', () => {

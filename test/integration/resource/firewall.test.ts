@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Values} from '../../../src/domain/entry/kind.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'

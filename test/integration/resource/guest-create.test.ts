@@ -1,8 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
 import {expect} from 'chai'
-
 import type {ResourceReport} from '../../../src/services/resource/report.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

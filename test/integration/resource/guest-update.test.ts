@@ -1,7 +1,5 @@
 import path from 'node:path'
-
 import {expect} from 'chai'
-
 import type {ResourceProblem, ResourceReport} from '../../../src/services/resource/report.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
-
+import {expect} from 'chai'
 import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 import {differencesBetween, rawCluster} from '../../helpers/resources/whole-cluster.js'

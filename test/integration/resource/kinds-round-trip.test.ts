@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {
   addSecretReferences,

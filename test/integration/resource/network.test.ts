@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
-
 import type {Values} from '../../../src/domain/entry/kind.js'
 import {demo, empty} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'

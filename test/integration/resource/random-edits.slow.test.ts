@@ -1,13 +1,11 @@
 import {expect} from 'chai'
-
 import type {Document} from '../../../src/domain/resource/resource.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {seededRandom} from '../../helpers/autopilot/inspected-service.js'
-import {edited, invented} from './random-edits.js'
-
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {send} from '../../helpers/resources/resource-lab.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 import {buildWholeCluster, differencesBetween, rawCluster} from '../../helpers/resources/whole-cluster.js'
+import {edited, invented} from './random-edits.js'
 
 /** The number of applied edits per release. `EDITS=100` is the long run, and `SEED` gives other edits. */
 const EDITS = Number(process.env['EDITS'] ?? 10)

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {ResourceProblem} from '../../../src/services/resource/report.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'

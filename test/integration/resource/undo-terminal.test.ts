@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {HOMELAB} from '../../helpers/cli/program.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {PtySession} from '../../helpers/terminal/pty.js'
 
 const SET_MTU = 'proxmox network set vmbr0 --node pve1 --mtu 1400 --apply'

@@ -1,10 +1,9 @@
 import {expect} from 'chai'
-
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import {addSecretReferences, LAB_ENV, send} from '../../helpers/resources/resource-lab.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
-import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import {
   buildWholeCluster,
   differencesBetween,

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {textWidth} from '../../../src/cli/output/text-width.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

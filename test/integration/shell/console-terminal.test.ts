@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
+import {HOMELAB} from '../../helpers/cli/program.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {PtySession} from '../../helpers/terminal/pty.js'
-import {HOMELAB} from '../../helpers/cli/program.js'
 
 const LEAVE = '\u001D'
 

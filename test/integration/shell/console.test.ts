@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import type {RawStreams} from '../../../src/cli/process/runtime.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import type {RunningCommand, RunOptions} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {Typist} from '../../helpers/terminal/typist.js'
 
 const LEAVE = '\u001D'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Guest} from '../../../src/domain/guest.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../../src/domain/restore-test/init-state.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'

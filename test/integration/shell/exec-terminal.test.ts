@@ -1,13 +1,13 @@
-import {expect} from 'chai'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {thisMachine} from '../../helpers/guests/guest-system.js'
-import {PtySession} from '../../helpers/terminal/pty.js'
+import {expect} from 'chai'
 import {HOMELAB} from '../../helpers/cli/program.js'
+import {thisMachine} from '../../helpers/guests/guest-system.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {PtySession} from '../../helpers/terminal/pty.js'
 
 const EVERY_BYTE = Buffer.from(Array.from({length: 256}, (_, i) => i))
 const ALL_OF_THEM = createHash('sha256').update(EVERY_BYTE).digest('hex')

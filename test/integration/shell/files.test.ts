@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {expect} from 'chai'
 import {thisMachine} from '../../helpers/guests/guest-system.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const EVERY_BYTE = Buffer.from(Array.from({length: 256}, (_, i) => i))

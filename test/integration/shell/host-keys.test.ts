@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {Pve} from '../../../src/repositories/pve.js'
 import {HostKeyService} from '../../../src/services/guest/host-keys.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {directEndpoint, hasRemoteCommand, setsOption} from '../../../src/domain/shell/ssh-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 

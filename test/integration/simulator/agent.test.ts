@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {makeCsrfToken, makeTicket} from '../../../src/simulator/access/tickets.js'
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
 import {request, type SentParams, type SimulatorReply} from '../../helpers/proxmox/simulator-client.js'

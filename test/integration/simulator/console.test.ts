@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import tls from 'node:tls'
-
+import {expect} from 'chai'
 import {startSimulator, type Simulator} from '../../../src/simulator/start-simulator.js'
 import {request} from '../../helpers/proxmox/simulator-client.js'
 

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {mkdtempSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
 import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 import {clientOf, request} from '../../helpers/proxmox/simulator-client.js'

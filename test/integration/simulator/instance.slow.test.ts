@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import {existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('simulator commands', () => {

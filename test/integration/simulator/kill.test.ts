@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {killRounds} from '../../helpers/autopilot/trials/kill-rounds.js'
 
 describe('a simulator that is killed', () => {

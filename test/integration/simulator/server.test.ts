@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import http from 'node:http'
 import https from 'node:https'
 import net from 'node:net'
 import {gunzipSync} from 'node:zlib'
-
+import {expect} from 'chai'
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
 
 interface Reply {

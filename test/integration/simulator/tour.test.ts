@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {forbidSsh} from '../../helpers/network/fake-ssh.js'
 import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
+import {forbidSsh} from '../../helpers/network/fake-ssh.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const LONGEST_PAUSE_MS = 5000
 

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import https from 'node:https'
-
+import {expect} from 'chai'
 import {loadSchema} from '../../../src/schema/schema.js'
 import {makeCsrfToken, makeTicket} from '../../../src/simulator/access/tickets.js'
 import {routes} from '../../../src/simulator/api/routes.js'
@@ -8,12 +7,11 @@ import {FIXTURES, loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {makeCertificate} from '../../../src/simulator/http/certificate.js'
 import {NodeServer} from '../../../src/simulator/http/server.js'
+import type {Routes} from '../../../src/simulator/kernel/call.js'
 import {Router} from '../../../src/simulator/kernel/router.js'
 import {openWorld} from '../../../src/simulator/kernel/world.js'
 import {request, type SimulatorReply} from '../../helpers/proxmox/simulator-client.js'
 import {validatorVectors, type Vector} from '../../helpers/proxmox/validator-vectors.js'
-
-import type {Routes} from '../../../src/simulator/kernel/call.js'
 
 const PARALLEL = 16
 const vectors = validatorVectors()

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import type {SnapshotRecord} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {DISK_STORAGES, storageFixture, type DiskStorage} from '../../helpers/proxmox/storage-fixture.js'
 import {RELEASES, type Release} from '../../helpers/proxmox/releases.js'
+import {DISK_STORAGES, storageFixture, type DiskStorage} from '../../helpers/proxmox/storage-fixture.js'
 
 /** Polls quickly, because simulated tasks finish fast. */
 const QUICK = {HOMELAB_POLL_INTERVAL: '5ms'}

@@ -1,15 +1,14 @@
 import {expect} from 'chai'
-
+import {externalNetwork} from '../../../src/cli/process/external-network.js'
 import type {ByteSource} from '../../../src/domain/text/bytes.js'
-import {systemClock} from '../../../src/domain/time/clock.js'
 import {Secret} from '../../../src/domain/text/secret.js'
+import {systemClock} from '../../../src/domain/time/clock.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'
+import {Pve} from '../../../src/repositories/pve.js'
 import {FileUploadService, type UploadedFile, type UploadPreview} from '../../../src/services/file/upload.js'
 import type {Plan} from '../../../src/services/operation/plan.js'
-import {cuttingProxy, type CuttingProxy} from './cutting-proxy.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {Pve} from '../../../src/repositories/pve.js'
-import {externalNetwork} from '../../../src/cli/process/external-network.js'
+import {cuttingProxy, type CuttingProxy} from './cutting-proxy.js'
 
 type UploadPlan = Plan<UploadPreview, UploadedFile>
 

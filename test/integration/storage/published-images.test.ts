@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
@@ -6,13 +5,13 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {gzipSync} from 'node:zlib'
-
+import {expect} from 'chai'
 import {imageReader} from '../../../src/cli/process/image-reader.js'
 import {parseUnresolvedImage, type PublishedImage} from '../../../src/domain/file/published-image.js'
 import {digestOf} from '../../../src/services/file/hashed-source.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const RAW = randomBytes(600_000)
 const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])

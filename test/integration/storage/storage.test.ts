@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
-import {storagesFixture} from './storages-fixture.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES, SCHEMA_RELEASE, type Release} from '../../helpers/proxmox/releases.js'
+import {storagesFixture} from './storages-fixture.js'
 
 const GIB = 2 ** 30
 /** A backup server counts the notes in the size of a snapshot. */

@@ -1,15 +1,14 @@
-import {expect} from 'chai'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
-
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expect} from 'chai'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
-import {storageFixture} from '../../helpers/proxmox/storage-fixture.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {storageFixture} from '../../helpers/proxmox/storage-fixture.js'
 
 const CONTENT = Buffer.from('an installer, or so\n'.repeat(5000))
 const SHA256 = createHash('sha256').update(CONTENT).digest('hex')

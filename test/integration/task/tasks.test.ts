@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {shellWord} from '../../../src/domain/text/shell-words.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {

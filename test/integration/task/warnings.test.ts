@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {setTimeout as sleep} from 'node:timers/promises'
-
+import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const WARNING = 'no efidisk configured! Using temporary efivars disk.'

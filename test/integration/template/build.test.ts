@@ -1,10 +1,9 @@
 import {expect} from 'chai'
-
 import {readProvenance} from '../../../src/domain/template/provenance.js'
-import {startCluster, type Interceptor, type TestCluster} from '../../helpers/proxmox/cluster.js'
-import {ImageServer} from '../../helpers/network/image-server.js'
-import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {withWholeSeconds} from '../../../src/domain/time/output.js'
+import {ImageServer} from '../../helpers/network/image-server.js'
+import {startCluster, type Interceptor, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const BROKEN = {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}
 

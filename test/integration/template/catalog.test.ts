@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {seedIn} from '../../../src/simulator/storage/seed-image.js'
 import {parseUserData} from '../../../src/simulator/system/cloud-init/user-data.js'
 import {NewServer} from '../../helpers/proxmox/new-server.js'

@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {readProvenance} from '../../../src/domain/template/provenance.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ImageServer} from '../../helpers/network/image-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 type Template = {vmid: number; name: string; node: string}
 

@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {OTHER_CLUSTERS} from '../../helpers/cli/transcript-tests.js'
 import {playScene, readScenes, setStage} from '../../helpers/cli/transcript.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'

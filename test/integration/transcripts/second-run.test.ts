@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {isDeepStrictEqual} from 'node:util'
-
+import {expect} from 'chai'
 import {parseCommandLine, type KnownCommand} from '../../../src/domain/access/command-line.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {isReadOnly} from '../../helpers/cli/read-only.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 import {OTHER_CLUSTERS} from '../../helpers/cli/transcript-tests.js'
 import {playScene, readScenes, setStage, type Scene} from '../../helpers/cli/transcript.js'
-import {isReadOnly} from '../../helpers/cli/read-only.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 /** Command lines that are not repeated, with the reason. If a pattern needs an argument, the command's other lines count. */
 const EXCEPTIONS: readonly (readonly [line: RegExp, reason: string])[] = [

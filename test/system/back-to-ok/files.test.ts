@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {backToOk, restoreOldestOffer, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'

@@ -1,13 +1,12 @@
-import {expect} from 'chai'
 import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {AGENT_INSTALL_FAILED} from '../../../src/domain/guest-config/seed-scripts.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ALLOW_SSH} from '../../helpers/network/fake-ssh.js'
 import {freePort} from '../../helpers/network/free-port.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {CLOUD_IMAGE} from './machine.js'
 import {RealGuests} from './real-guests.js'
 

@@ -3,7 +3,6 @@ import {EventEmitter, once} from 'node:events'
 import {createInterface} from 'node:readline'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {fileURLToPath} from 'node:url'
-
 import type {ProgramEnd} from '../../../src/simulator/qemu/agent/guest-system.js'
 
 /** The kernel, initrd and disk that `scripts/test/cloud-image.sh` builds. */

@@ -2,7 +2,6 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import sinon from 'sinon'
-
 import {isoImage} from '../../../src/domain/text/iso9660.js'
 import {FileUploadService} from '../../../src/services/file/upload.js'
 import {Tty} from '../../../src/simulator/console/tty.js'

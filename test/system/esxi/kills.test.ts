@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
+import {expect} from 'chai'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {EsxiLab} from './lab.js'
 

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import type {Runtime} from '../../../src/cli/process/runtime.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'

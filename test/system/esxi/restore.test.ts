@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {SECTOR} from './disks.js'
 import type {HostVm} from './host.js'
 import {EsxiLab, expectSameDisk} from './lab.js'

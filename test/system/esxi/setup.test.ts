@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {parse} from 'yaml'
 import {EsxiLab} from './lab.js'
 import {PASSWORD} from './simulator.js'

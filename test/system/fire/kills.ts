@@ -1,9 +1,9 @@
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import readline from 'node:readline'
-import type {Dice} from '../../helpers/placement/random-clusters.js'
-import type {ProcessOutcome} from '../../helpers/cli/run-process.js'
 import type {FireLab} from '../../helpers/autopilot/fire/lab.js'
+import type {ProcessOutcome} from '../../helpers/cli/run-process.js'
+import type {Dice} from '../../helpers/placement/random-clusters.js'
 
 /** A kill follows its milestone by up to this many requests, so that it also hits the reads between two changes. */
 const MAX_DELAY = 6

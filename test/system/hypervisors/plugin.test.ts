@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {QemuFolder} from './qemu-folder.js'
 import {hypervisorContract} from './contract.js'
+import {QemuFolder} from './qemu-folder.js'
 
 hypervisorContract('the example plugin (real QEMU)', (folder) => {
   const vms = new QemuFolder(folder)

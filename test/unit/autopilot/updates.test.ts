@@ -1,5 +1,8 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
+import {UPDATES} from '../../../src/autopilot/cli/output/runs.js'
+import type {Alert} from '../../../src/autopilot/core/alert.js'
+import {interruptedSteps} from '../../../src/autopilot/core/runs/history.js'
 import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {
   type AgeRule,
@@ -8,22 +11,19 @@ import {
   type RollbackPoint,
   updatesText,
 } from '../../../src/autopilot/core/settings/update.js'
-import {fail, failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
+import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
+import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
+import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
+import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns} from '../../../src/autopilot/updates/update.js'
-import {UPDATES} from '../../../src/autopilot/cli/output/runs.js'
-import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
-import {interruptedSteps} from '../../../src/autopilot/core/runs/history.js'
-import type {Alert} from '../../../src/autopilot/core/alert.js'
-import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
-import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
-import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
-import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {fail, failure, type Failure} from '../../../src/domain/failure.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
-import {dice} from '../../helpers/placement/random-clusters.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {dice} from '../../helpers/placement/random-clusters.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const service: ServiceSettings = {
   name: 'shop',

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {answer, complete, type Vocabulary} from '../../../src/cli/completion/complete.js'
 import {installCompletion} from '../../../src/cli/completion/install.js'
 

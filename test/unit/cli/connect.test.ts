@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {askSecondFactor} from '../../../src/cli/connect.js'
 import type {Prompt} from '../../../src/cli/terminal/prompt.js'
 import {failure} from '../../../src/domain/failure.js'

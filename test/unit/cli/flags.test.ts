@@ -1,6 +1,5 @@
 import {Parser} from '@oclif/core'
 import {expect} from 'chai'
-
 import {bandwidthFlag, diskSizeFlag, fileSizeFlag, memoryFlag} from '../../../src/cli/flags.js'
 
 describe('a size on the command line', () => {

@@ -1,21 +1,19 @@
 import {captureOutput} from '@oclif/test'
 import {expect} from 'chai'
 import {parse} from 'yaml'
-
 import {fieldAt, columnHeader, selectColumns, sortRows, type Column} from '../../../src/cli/output/columns.js'
 import {renderCsv} from '../../../src/cli/output/csv.js'
 import {wantsErrorDocument} from '../../../src/cli/output/format.js'
 import {asBytes, asPercent, asShareOf, asTime, asUptime} from '../../../src/cli/output/human.js'
 import {runJq} from '../../../src/cli/output/jq.js'
 import {render, type RenderOptions} from '../../../src/cli/output/render.js'
-import {renderFields, renderTable} from '../../../src/cli/output/table.js'
 import {reportFailure, reportLine} from '../../../src/cli/output/report.js'
+import {renderFields, renderTable} from '../../../src/cli/output/table.js'
 import {printable, textWidth, truncate} from '../../../src/cli/output/text-width.js'
+import type {Runtime} from '../../../src/cli/process/runtime.js'
 import {createProgress} from '../../../src/cli/terminal/progress.js'
 import {createPrompt} from '../../../src/cli/terminal/prompt.js'
 import {failure} from '../../../src/domain/failure.js'
-
-import type {Runtime} from '../../../src/cli/process/runtime.js'
 
 interface Row {
   readonly name?: string

@@ -1,6 +1,5 @@
 import {Flags} from '@oclif/core'
 import {expect} from 'chai'
-
 import {misplacedFlag} from '../../../src/cli/remote-command.js'
 
 const FLAGS = {

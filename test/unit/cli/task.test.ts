@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
+import {processRuntime} from '../../../src/cli/process/runtime.js'
 import {parseParams} from '../../../src/cli/task/api-command.js'
 import {notify, notifyEnvironment} from '../../../src/cli/task/notify.js'
-import {processRuntime} from '../../../src/cli/process/runtime.js'
 import {failure} from '../../../src/domain/failure.js'
 import type {TaskOutcome} from '../../../src/domain/task/task.js'
 

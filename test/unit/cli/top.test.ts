@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {firstState, guestsIn, press, withSample, type Sample, type TopState} from '../../../src/cli/top/state.js'
 import {topLines} from '../../../src/cli/top/view.js'
 import {watch} from '../../../src/cli/top/watch.js'

@@ -1,4 +1,5 @@
 /** A process with an uncaught error. Arguments: how the error is raised, then the command line. */
+
 import {watchProcess} from '../../../src/cli/main.js'
 
 const [how = '', ...argv] = process.argv.slice(2)

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import {fork} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
-
 import {
   forgetLogin,
   saveNodeDefaults,

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {approve, isApproved} from '../../../src/config/project-approval.js'
 import {resolveSecret} from '../../../src/config/resolve-secret.js'

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
-
-import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {parseText} from '../../../src/config/format/parse-text.js'
+import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {approve} from '../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 

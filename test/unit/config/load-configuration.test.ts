@@ -1,16 +1,15 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {setCurrentContext} from '../../../src/config/contexts.js'
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {stateFolder} from '../../../src/config/locations.js'
-import {resolveContext} from '../../../src/config/resolve-context.js'
 import {approve} from '../../../src/config/project-approval.js'
+import {resolveContext} from '../../../src/config/resolve-context.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
 
 const USER = `currentContext: lab
 contexts:

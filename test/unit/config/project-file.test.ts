@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {saveNodeDefaults} from '../../../src/config/contexts.js'
 import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'

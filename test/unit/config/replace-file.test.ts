@@ -1,10 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {replaceFile} from '../../../src/config/replace-file.js'
 
 describe('atomic file writes', () => {

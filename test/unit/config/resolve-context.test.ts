@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Configuration} from '../../../src/config/configuration.js'
 import {parseText} from '../../../src/config/format/parse-text.js'
 import {resolveContext} from '../../../src/config/resolve-context.js'

@@ -1,10 +1,9 @@
-import {expect} from 'chai'
 import type {ChildProcess} from 'node:child_process'
 import {subscribe, unsubscribe} from 'node:diagnostics_channel'
 import fs from 'node:fs'
-
-import {resolveSecret, type SecretEnvironment} from '../../../src/config/resolve-secret.js'
+import {expect} from 'chai'
 import type {SecretSource} from '../../../src/config/configuration.js'
+import {resolveSecret, type SecretEnvironment} from '../../../src/config/resolve-secret.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {plain} from '../../helpers/cli/plain.js'

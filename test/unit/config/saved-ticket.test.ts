@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'

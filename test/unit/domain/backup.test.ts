@@ -1,6 +1,4 @@
 import {expect} from 'chai'
-
-import {readBackupLog} from '../../../src/domain/backup/log.js'
 import {
   noBackup,
   notesTemplate,
@@ -12,6 +10,7 @@ import {
   volumeOfArchive,
   type Backup,
 } from '../../../src/domain/backup/backup.js'
+import {readBackupLog} from '../../../src/domain/backup/log.js'
 import {disksWithoutData, parseSavedConfig} from '../../../src/domain/backup/saved-config.js'
 
 const backup = (time: string): Backup => ({

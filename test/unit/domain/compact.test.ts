@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {compact} from '../../../src/domain/compact.js'
 
 describe('compact', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {QuorumDevice} from '../../../src/domain/cluster/votes.js'
 import type {Diagnosis} from '../../../src/domain/doctor/finding.js'
 import {
@@ -24,8 +23,8 @@ import {
   versionFindings,
 } from '../../../src/domain/doctor/node-rules.js'
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../../src/domain/doctor/storage-rules.js'
-import {clockOffset, type PackageSource} from '../../../src/domain/node/info.js'
 import type {Guest} from '../../../src/domain/guest.js'
+import {clockOffset, type PackageSource} from '../../../src/domain/node/info.js'
 import {Advice} from '../../../src/domain/text/advice.js'
 import {plain} from '../../helpers/cli/plain.js'
 

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import {checksumIn} from '../../../src/domain/file/checksum-file.js'
 import {downloadedName, nameInUrl, readDownloadUrl} from '../../../src/domain/file/download-url.js'
-import {ociFileName, readOciReference, requireTag} from '../../../src/domain/file/oci-reference.js'
 import {normalFileName, readFileVolume, storedName, type FileContent} from '../../../src/domain/file/file.js'
+import {ociFileName, readOciReference, requireTag} from '../../../src/domain/file/oci-reference.js'
 
 const SHA256 = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'
 

@@ -1,5 +1,15 @@
 import {expect} from 'chai'
-
+import type {Guest} from '../../../src/domain/guest.js'
+import {
+  disksInSnapshot,
+  memoryObstacle,
+  memoryStorage,
+  newerThan,
+  noSnapshots,
+  rollbackObstacle,
+  type StorageRule,
+} from '../../../src/domain/snapshot/limits.js'
+import {decidePruning, type PruneRequest} from '../../../src/domain/snapshot/pruning.js'
 import {
   listAncestors,
   describeSnapshot,
@@ -11,18 +21,7 @@ import {
   type Snapshot,
   type SnapshotSet,
 } from '../../../src/domain/snapshot/snapshot.js'
-import {
-  disksInSnapshot,
-  memoryObstacle,
-  memoryStorage,
-  newerThan,
-  noSnapshots,
-  rollbackObstacle,
-  type StorageRule,
-} from '../../../src/domain/snapshot/limits.js'
-import {decidePruning, type PruneRequest} from '../../../src/domain/snapshot/pruning.js'
 import {buildTree} from '../../../src/domain/snapshot/tree.js'
-import type {Guest} from '../../../src/domain/guest.js'
 import {plain} from '../../helpers/cli/plain.js'
 
 const web: Guest = {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {canHoldLock} from '../../../src/domain/task/locks.js'
 import {parseOutcome, pollDelay, progressInLog} from '../../../src/domain/task/task.js'
 import {parseUpid} from '../../../src/domain/task/upid.js'

@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {selfSigned} from '../../helpers/network/certificate.js'
 import {answer, httpsServer} from '../../helpers/network/https-server.js'
 

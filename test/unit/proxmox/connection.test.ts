@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import dns from 'node:dns'
 import {once} from 'node:events'
 import type {ServerResponse} from 'node:http'
@@ -6,16 +5,16 @@ import net from 'node:net'
 import tls from 'node:tls'
 import {inspect} from 'node:util'
 import {gzipSync} from 'node:zlib'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import {RequestError} from '../../../src/proxmox/request-error.js'
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {freePort} from '../../helpers/network/free-port.js'
 import {answer, httpsServer, type Handler, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const TOKEN_SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {encodeForm, encodePath} from '../../../src/proxmox/encode.js'
 
 describe('encodePath', () => {

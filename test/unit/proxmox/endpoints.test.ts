@@ -1,17 +1,16 @@
-import {expect} from 'chai'
 import {chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync} from 'node:fs'
 import net from 'node:net'
 import {tmpdir} from 'node:os'
 import {join} from 'node:path'
-
+import {expect} from 'chai'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'
 import {endpointCacheFile} from '../../../src/proxmox/endpoint-memory-file.js'
 import type {LearnedEndpoints, EndpointCache} from '../../../src/proxmox/endpoint-memory.js'
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {answer, httpsServer, type Handler, type TestServer} from '../../helpers/network/https-server.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 

@@ -2,6 +2,7 @@
  * A process that sends one request and should then exit. Arguments: URL, fingerprint, and whether to close the
  * connection. It prints the reply, and then the timers and sockets that keep it alive.
  */
+
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection} from '../../../src/proxmox/connection.js'
 

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import net from 'node:net'
-
+import {expect} from 'chai'
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import dns from 'node:dns'
 import net from 'node:net'
 import tls from 'node:tls'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {lookupOptions} from '../../../src/proxmox/lookup.js'
 import {connectTls} from '../../../src/proxmox/tls.js'
 

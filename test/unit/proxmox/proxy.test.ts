@@ -1,10 +1,9 @@
-import {expect} from 'chai'
 import dns from 'node:dns'
 import net from 'node:net'
 import tls from 'node:tls'
 import {inspect} from 'node:util'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {openConnection, resumeSession, type Connection} from '../../../src/proxmox/connection.js'
 import {Dialer} from '../../../src/proxmox/dialer.js'
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {readReply} from '../../../src/proxmox/reply.js'
 
 describe('readReply', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Method, RequestProblem} from '../../../src/proxmox/request-error.js'
 import {locksFirst, mayHaveBlocked, retryPause} from '../../../src/proxmox/retry.js'
 

@@ -1,12 +1,11 @@
-import {expect} from 'chai'
 import {inspect} from 'node:util'
-
+import {expect} from 'chai'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import type {SecondFactorChallenge} from '../../../src/proxmox/second-factor.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {answer, httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const PASSWORD = 'correct horse & battery'
 const HOUR = 3_600_000

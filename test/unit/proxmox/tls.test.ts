@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import tls from 'node:tls'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'

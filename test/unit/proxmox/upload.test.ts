@@ -1,10 +1,9 @@
-import {expect} from 'chai'
 import {createHash} from 'node:crypto'
 import {EventEmitter, once} from 'node:events'
-import https from 'node:https'
 import type {IncomingMessage, ServerResponse} from 'node:http'
+import https from 'node:https'
 import type {AddressInfo} from 'node:net'
-
+import {expect} from 'chai'
 import type {ByteSource} from '../../../src/domain/text/bytes.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-
 import {exitCodeOf, type Failure, type FailureKind} from '../../../src/domain/failure.js'
 import {RequestError, type Method, type RequestProblem} from '../../../src/proxmox/request-error.js'
 import {failureFromRequest, classifyTaskExit} from '../../../src/repositories/failure-from-request.js'
+import {isAboutState} from '../../../src/repositories/failure-rules.js'
 import {
   isAlreadyRunning,
   isResponseAborted,
@@ -12,9 +12,8 @@ import {
   isVmidTaken,
   usesLocalStorage,
 } from '../../../src/repositories/failure.js'
-import {isAboutState} from '../../../src/repositories/failure-rules.js'
-import {validatorVectors} from '../../helpers/proxmox/validator-vectors.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {validatorVectors} from '../../helpers/proxmox/validator-vectors.js'
 
 const ENDPOINT = 'https://pve1.lan:8006'
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
+import {findFormat} from '../../../src/schema/formats.js'
 import {PVE_VERSIONS, type PveVersion} from '../../../src/schema/release.js'
 import {loadSchema, type PropertySchema} from '../../../src/schema/schema.js'
-import {findFormat} from '../../../src/schema/formats.js'
 
 function problem(format: string, value: string, version: PveVersion = '9.2'): string | undefined {
   const check = findFormat(format)

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
+import {schemaPattern} from '../../../src/schema/perl-regexp.js'
 import {PVE_VERSIONS} from '../../../src/schema/release.js'
 import {loadSchema} from '../../../src/schema/schema.js'
-import {schemaPattern} from '../../../src/schema/perl-regexp.js'
 
 describe('schemaPattern', () => {
   it('a pattern is anchored around the whole text, not around its alternatives', () => {

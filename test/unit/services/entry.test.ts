@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {ClusterInfoRepository} from '../../../src/repositories/cluster/cluster.js'
@@ -9,8 +8,8 @@ import {NodeRepository} from '../../../src/repositories/node/nodes.js'
 import {PendingRepository} from '../../../src/repositories/pending.js'
 import {HaService} from '../../../src/services/cluster/ha.js'
 import {PendingService} from '../../../src/services/entry/pending.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const UPID = 'UPID:pve1:0000AB12:00CD34EF:6B017633:srvreload:networking:root@pam:'
 const guest: Guest = {vmid: 100, name: 'db', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}

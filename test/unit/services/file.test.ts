@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import type {ClusterResources} from '../../../src/domain/cluster/resources.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {DrainJournal} from '../../../src/domain/migration/journal.js'
@@ -14,8 +13,8 @@ import {JournalledMoves, type JournalledMove} from '../../../src/services/migrat
 import {MigrateService} from '../../../src/services/migration/migrate.js'
 import {DrainWatch} from '../../../src/services/migration/watch.js'
 import {DrainLab, GIB, type LabGuest, Mortal} from '../../helpers/placement/drain-lab.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const full = failure('config-invalid', 'no space left on device')
 const NO_HURRY = {deadline: Number.MAX_SAFE_INTEGER}

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {TerminalEnd, TerminalSize} from '../../../src/domain/shell/terminal.js'
@@ -12,8 +11,8 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {AgentService} from '../../../src/services/shell/agent.js'
 import {ConsoleService, type ConsoleStreams} from '../../../src/services/shell/console.js'
 import {fileFailure, GuestFileService} from '../../../src/services/shell/files.js'
-import {FakeClock} from '../../helpers/time/fake-clock.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:vncproxy:101:root@pam:'
 const vm: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}

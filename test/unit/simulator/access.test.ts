@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {loadSchema} from '../../../src/schema/schema.js'
 import {authenticate, AuthenticationError, type Credentials} from '../../../src/simulator/access/authenticate.js'
 import {decodeBase32, hashPassword, passwordMatches, totpCode} from '../../../src/simulator/access/secrets.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 /** What Proxmox VE 8.4.1 refused, and how it said so: `LOGIN METHOD PATH PARAMETERS => REASON`. */

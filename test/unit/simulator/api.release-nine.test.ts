@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 /** What a stand-alone server with Proxmox VE 9.2.11 answered, where 8.4 answers something else. */

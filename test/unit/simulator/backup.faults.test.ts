@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startBackupScheduler} from '../../../src/simulator/backup/scheduler.js'
 import type {FaultGround} from '../../../src/simulator/faults/cluster-faults.js'
 import {Faults} from '../../../src/simulator/faults/faults.js'

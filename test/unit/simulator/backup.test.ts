@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {loadSchema} from '../../../src/schema/schema.js'
 import {startBackupScheduler} from '../../../src/simulator/backup/scheduler.js'
 import {findFixture, loadFixture} from '../../../src/simulator/fixtures/load.js'

@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import type {Duplex} from 'node:stream'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {TermMessages} from '../../../src/simulator/console/term-messages.js'
 import {Tty} from '../../../src/simulator/console/tty.js'
 import {openApiWorld, type ApiWorld} from '../../helpers/proxmox/api-world.js'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {loadSchema} from '../../../src/schema/schema.js'
 import {faultSpec} from '../../../src/simulator/faults/fault-options.js'
 import {FaultError, type FaultSpec} from '../../../src/simulator/faults/fault.js'

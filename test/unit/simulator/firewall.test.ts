@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {movedRules} from '../../../src/simulator/firewall/rules.js'
 import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 

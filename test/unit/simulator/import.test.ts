@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 import {ovfDescriptor} from '../../helpers/guests/ova.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const HOST = {storage: 'esx', type: 'esxi', server: '192.0.2.30', username: 'root', 'skip-cert-verification': 1}
 const LOGIN = {...HOST, password: 'demo-esxi-password'}

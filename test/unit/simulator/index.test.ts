@@ -1,7 +1,5 @@
 import {readFileSync} from 'node:fs'
-
 import {expect} from 'chai'
-
 import {startSimulator} from '../../../src/simulator/index.js'
 import {replay} from '../../conformance/replay.mjs'
 import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const TEMPLATE = 'alpine-3.19-busybox_20240101_amd64.tar.gz'

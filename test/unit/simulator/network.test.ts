@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {routes} from '../../../src/simulator/api/routes.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {Router} from '../../../src/simulator/kernel/router.js'

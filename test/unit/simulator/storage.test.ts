@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
+import {volumeKey} from '../../../src/simulator/kernel/state.js'
 import {allocateVolume} from '../../../src/simulator/storage/allocate.js'
 import {findVolume, formatDiskSize, renameVolume, usage} from '../../../src/simulator/storage/volumes.js'
-import {volumeKey} from '../../../src/simulator/kernel/state.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const GIB = 1024 ** 3
 

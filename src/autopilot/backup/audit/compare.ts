@@ -1,13 +1,14 @@
 /** Pure rules that compare an audit with the recorded findings: which faults stay open, and which need an alert. */
+
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
 import {workingJobs} from '../../../domain/audit/coverage.js'
 import {storageNamed, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import type {AuditedFault, StoredFinding} from '../../core/state/catalog-records.js'
 import type {FindingChanges} from '../catalog/findings.js'
 import {NO_JOB} from './scope.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The guests and jobs for which an audit can neither open nor resolve a finding. */
 interface AuditGaps {

@@ -1,5 +1,6 @@
 import {storageNamed, type AuditFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type AuditFinding, type Fault} from '../../../domain/audit/finding.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -7,10 +8,9 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {lockId} from '../../core/causes.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.js'
+import {makesBackups} from '../catalog/audited.js'
 import {causeOf} from './compare.js'
 import {isSilent, NO_JOB, serviceOfGuest} from './scope.js'
-import {makesBackups} from '../catalog/audited.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Alerts are read on a phone. */
 const MAX_MESSAGES = 3

@@ -1,15 +1,16 @@
 /** Decides which faults of the backup audit the autopilot reports. */
+
 import type {AuditCode} from '../../../domain/audit/codes.js'
+import {disksIn} from '../../../domain/audit/contents.js'
 import {enabledJobs} from '../../../domain/audit/coverage.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FindingCode} from '../../core/state/catalog-records.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets} from '../../core/settings/target.js'
+import type {FindingCode} from '../../core/state/catalog-records.js'
 import {makesBackups} from '../catalog/audited.js'
-import {disksIn} from '../../../domain/audit/contents.js'
 
 /** The codes which say that no job will back up a guest. */
 export const NO_JOB: ReadonlySet<AuditCode> = new Set(['job-disabled', 'job-never-due', 'job-on-other-node', 'no-job'])

@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {groupBy} from '../../../domain/group-by.js'
 import type {Guest} from '../../../domain/guest.js'
 import {guestsOfJob, type BackupJob} from '../../../domain/job/job.js'
@@ -11,7 +12,6 @@ import {
 } from '../../core/settings/storage-setting.js'
 import type {FindingDraft} from '../../core/state/catalog-records.js'
 import {serviceOfGuest} from './scope.js'
-import {compact} from '../../../domain/compact.js'
 
 interface StorageFacts {
   readonly guests: readonly Guest[]

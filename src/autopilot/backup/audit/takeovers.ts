@@ -1,4 +1,5 @@
 /** Reports when the autopilot starts to back up a guest that a Proxmox job used to cover. */
+
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import {guestsOfJob} from '../../../domain/job/job.js'
 import {scheduledJobs} from '../../../domain/job/last-run.js'

@@ -1,4 +1,5 @@
 /** What the last audit concluded about each Proxmox guest, apart from its findings. */
+
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'

@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../../core/state/catalog-records.js'
 
 /** How long a notice stays open, and holds its backups, if nobody acknowledges it. */

@@ -1,7 +1,7 @@
 import {keepsAll, KEEP_RULES, type KeepRule, type Retention} from '../../../domain/backup/retention.js'
+import {compact} from '../../../domain/compact.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The days between two backups that a retention rule keeps. */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {

@@ -1,22 +1,25 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
-import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
-import {formatTimeWithZone} from '../../../domain/time/format.js'
+import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
+import type {HealthState, Health} from '../../core/settings/health.js'
 import {monitored, serviceOf} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
-import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
-import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
+import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import {hasDeclaredStop} from '../../monitoring/stops.js'
+import {channelWarnings} from '../../notifications/channel-failures.js'
+import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
+import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
-import {lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
-import {problemOf} from './verdict.js'
 import {
   hasPassed,
   isObsoleteSkip,
@@ -25,11 +28,8 @@ import {
   type ServiceTestResult,
   type TestView,
 } from './test-outcome.js'
-import {hasDeclaredStop} from '../../monitoring/stops.js'
-import {channelWarnings} from '../../notifications/channel-failures.js'
-import type {HealthState, Health} from '../../core/settings/health.js'
-import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
-import {compact} from '../../../domain/compact.js'
+import {lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
+import {problemOf} from './verdict.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 interface Evidence {

@@ -2,14 +2,14 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {withDetails, type Failure} from '../../../domain/failure.js'
 import type {GuestRef} from '../../../domain/guest.js'
+import {ENVIRONMENT_FAILURES} from '../../../domain/restore-test/blame.js'
 import {currentTest, type TestRecord} from '../../../domain/restore-test/recorded.js'
 import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
+import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
-import type {CatalogView} from './target-status.js'
-import {ENVIRONMENT_FAILURES} from '../../../domain/restore-test/blame.js'
-import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import type {CatalogView} from './target-status.js'
 
 // A restore test counts as failed only if there is evidence that the backup itself is at fault.
 

@@ -1,4 +1,5 @@
 /** Decides what the updates and rollbacks of a service mean for its status. */
+
 import type {Health} from '../../core/settings/health.js'
 import {updatesText} from '../../core/settings/update.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'

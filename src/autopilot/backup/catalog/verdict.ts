@@ -1,5 +1,5 @@
-import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
+import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
 
 interface Assessment {
   readonly condition: Exclude<Condition, 'stale'>

@@ -1,4 +1,6 @@
 /** A new `exclude` pattern is a declared change, so the files that it matches are not lost. */
+
+import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {expressionOf} from '../../core/programs/exclude-patterns.js'
@@ -7,7 +9,6 @@ import {patternsBelow} from '../../core/programs/tar.js'
 import type {FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
-import {prose} from '../../../domain/text/advice.js'
 
 /** Takes the place of the path in the subject of the notice. A folder there would hide the other losses in it. */
 export const EXCLUDED_FILES = 'excluded files'

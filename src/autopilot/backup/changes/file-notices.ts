@@ -1,4 +1,6 @@
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
+import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -11,8 +13,6 @@ import type {SmallLoss} from './small-losses.js'
 import {pathOf, type Tree} from './trees.js'
 import type {VitalLoss} from './vital.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
-import {prose} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service

@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
 import {MIN_AGE_MS} from './ages.js'
@@ -6,7 +7,6 @@ import type {InspectionContext} from './context.js'
 import {withoutSuffix} from './paths.js'
 import {MIN_FILES} from './trees.js'
 import {pathOfSubject} from './wording.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Returns the notices about files that the new backup ends. */
 export function endedNotices(notices: readonly StoredFinding[], context: InspectionContext): StoredFinding[] {

@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {StoredFinding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
@@ -12,7 +13,6 @@ import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './s
 import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
 import {vitalLosses, withoutRotated} from './vital.js'
 import {holdOf, pathOfSubject} from './wording.js'
-import {compact} from '../../../domain/compact.js'
 
 const WEEK_MS = 7 * DAY_MS
 

@@ -1,11 +1,11 @@
+import {compact} from '../../../domain/compact.js'
+import {prose} from '../../../domain/text/advice.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FindingDraft, StoredHistory} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {MAX_BASELINE_AGE_MS, MAX_PAUSE_MS} from './small-losses.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
-import {prose} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * A guest backup counts as shrunk if it is smaller than this fraction of an earlier one. Sizes normally vary by a few

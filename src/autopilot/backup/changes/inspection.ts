@@ -1,4 +1,6 @@
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Component} from '../../core/settings/component.js'
+import type {StoredFinding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
 import type {InspectionContext} from './context.js'
@@ -12,8 +14,6 @@ import {isWithinAny, parentOf, skipTest} from './paths.js'
 import {inspectRows, pathsCheckedByRows} from './rows.js'
 import {withCurrentVolumes, withStoredVolumes} from './volumes.js'
 import {inspectWarnings} from './warnings.js'
-import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import type {StoredFinding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
 
 export interface Inspection {
   /** The disks, volumes, paths and databases in the backup, with their file counts and sizes. */

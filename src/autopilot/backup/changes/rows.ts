@@ -1,3 +1,4 @@
+import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
@@ -7,7 +8,6 @@ import type {InspectionContext} from './context.js'
 import {isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
-import {prose} from '../../../domain/text/advice.js'
 
 /** A database with at least this many rows is reported if it loses all of them. */
 export const MIN_EMPTIED_ROWS = 10

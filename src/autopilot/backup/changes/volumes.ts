@@ -2,6 +2,8 @@
  * Lets the comparison follow a replaced Docker volume. Earlier backups are rewritten to the volume's current path, so
  * that no other rule needs to know about it. A stored finding keeps the path that its held backup has.
  */
+
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
@@ -11,7 +13,6 @@ import {FileTable} from './file-table.js'
 import type {InspectionInput} from './input.js'
 import {isStoredIn} from './rows.js'
 import {pathOfSubject} from './wording.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Maps folders to their new paths. */
 type Renames = ReadonlyMap<string, string>

@@ -1,5 +1,5 @@
-import {DAY_MS} from '../../../domain/time/duration.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
 import type {StoredFinding, FindingDraft} from '../../core/state/catalog-records.js'
 import {hashOf} from './paths.js'
 import {quoted} from './wording.js'

@@ -1,5 +1,5 @@
-import type {Hold} from '../../core/state/catalog-records.js'
 import {homelab, type Advice} from '../../../domain/text/advice.js'
+import type {Hold} from '../../core/state/catalog-records.js'
 import {shortBackupId} from '../catalog/selection.js'
 import type {InspectionContext} from './context.js'
 

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import {Result} from 'neverthrow'
-
 import {printableLines} from '../../../cli/output/text-width.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {LogEntry} from '../../server/daemon/log-entry.js'

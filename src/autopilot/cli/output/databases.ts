@@ -1,6 +1,6 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import {counted} from '../../../domain/text/lines.js'
 import {prose, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 
 /** If a service has more SQLite databases than this limit, they are counted instead of listed. */

@@ -1,7 +1,7 @@
 import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
-import type {UncoveredData} from '../../core/drivers/source.js'
+import type {ServiceResult} from '../../backup/backup.js'
 import {namesGuests, findingCounts, isDataLoss, withoutName} from '../../backup/catalog/findings.js'
 import {
   BACKUP_PROBLEMS,
@@ -10,13 +10,13 @@ import {
   type FindingStatus,
   type ServiceStatus,
 } from '../../backup/catalog/status.js'
-import type {ServiceResult} from '../../backup/backup.js'
+import {CopyRuns} from '../../backup/copy.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
 import {CONTENT_FINDINGS} from '../../backup/inspect.js'
-import type {RunResult} from '../../core/runs/service-runs.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
-import {CopyRuns} from '../../backup/copy.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {UncoveredData} from '../../core/drivers/source.js'
+import type {RunResult} from '../../core/runs/service-runs.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
 import {declareStopStep, isStoppableApplication} from '../../monitoring/stops.js'

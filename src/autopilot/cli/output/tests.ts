@@ -1,12 +1,12 @@
+import {singleLine} from '../../../cli/output/wrap.js'
 import {EXIT_CODES, failureDocument} from '../../../domain/failure.js'
+import {joinProse, prose} from '../../../domain/text/advice.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
 import {verdictOfFailure, withoutVerdict} from '../../backup/catalog/test-outcome.js'
 import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
 import type {RunReport} from '../command.js'
 import {RESTORE_TESTS} from './runs.js'
-import {singleLine} from '../../../cli/output/wrap.js'
-import {joinProse, prose} from '../../../domain/text/advice.js'
 
 /** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */
 export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]): RunReport {

@@ -1,5 +1,4 @@
 import type {Interfaces} from '@oclif/core'
-
 import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 

@@ -1,9 +1,9 @@
 import type {ResultAsync} from 'neverthrow'
+import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 import type {Failure} from '../../../domain/failure.js'
 import {isWithin} from '../programs/paths.js'
-import type {Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from '../state/catalog-records.js'
-import type {StorageAccess} from '../../../domain/cluster/stalled.js'
+import type {Payload, PayloadForm} from './payload.js'
 
 /**
  * Stores the backups of one service at one destination. Implementations only report what is stored; callers decide

@@ -1,12 +1,12 @@
 import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import type {Difference} from '../../../domain/backup/differences.js'
-import type {BackupTest} from '../../../domain/restore-test/result.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {NamedCheck} from '../../../domain/restore-test/check.js'
-import type {Subtree} from '../programs/tar-subtree.js'
-import type {Payload, PayloadForm, ReadFailure} from './payload.js'
-import type {Backup, FileEntry} from '../state/catalog-records.js'
+import type {BackupTest} from '../../../domain/restore-test/result.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {Subtree} from '../programs/tar-subtree.js'
+import type {Backup, FileEntry} from '../state/catalog-records.js'
+import type {Payload, PayloadForm, ReadFailure} from './payload.js'
 
 /**
  * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead

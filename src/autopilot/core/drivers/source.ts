@@ -2,11 +2,11 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Component} from '../settings/component.js'
 import type {DatabasePlan} from '../settings/database.js'
-import type {BackupTarget} from '../settings/target.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import type {BackupTarget} from '../settings/target.js'
+import type {Receipt} from '../state/catalog-records.js'
 import type {Destination} from './destination.js'
 import type {Payload} from './payload.js'
-import type {Receipt} from '../state/catalog-records.js'
 import type {Restorer} from './restorer.js'
 
 /** Reads the data of a service for a backup. */

@@ -1,18 +1,18 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {containerNotRunning} from '../../../domain/shell/container-not-running.js'
+import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
-import type {Autopilot} from '../autopilot.js'
-import type {Program, Programs} from './program.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
 import {AgentService} from '../../../services/shell/agent.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Program, Programs} from './program.js'
 
 /** The settings needed to run programs in guests. */
 export interface GuestAccess {

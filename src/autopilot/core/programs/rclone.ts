@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import {Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Programs} from './program.js'
-import {compact} from '../../../domain/compact.js'
 
 type Variables = Readonly<Record<string, string>>
 

@@ -1,4 +1,5 @@
 /** What the autopilot needs from the machine that makes its backups. */
+
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'

@@ -1,10 +1,10 @@
 import {ok, type Result} from 'neverthrow'
-import type {StepOutcome} from '../settings/run.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
+import type {StepOutcome} from '../settings/run.js'
 import {updatesText} from '../settings/update.js'
+import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
 
 export interface RunRow {
   readonly run: string

@@ -1,6 +1,6 @@
 import {failure} from '../../../domain/failure.js'
-import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../alert.js'
+import type {Autopilot} from '../autopilot.js'
 import {lockId} from '../causes.js'
 import {monitored, clusterUnreachableText, DOCKER_DOWN_TEXT, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'

@@ -1,6 +1,6 @@
+import type {FailureReason} from '../../../domain/failure-details.js'
 import type {FailureKind} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
-import type {FailureReason} from '../../../domain/failure-details.js'
 
 /**
  * The data that each kind of run records for its steps. The file that implements a kind adds its entry with

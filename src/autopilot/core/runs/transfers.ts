@@ -2,12 +2,12 @@ import {randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ResultAsync, type Result} from 'neverthrow'
+import {isAlive} from '../../../config/process/identity.js'
 import {defined} from '../../../domain/defined.js'
 import type {Installation} from '../autopilot.js'
 import {Transfer, type OpenPass} from '../programs/progress.js'
 import type {TransferLabel, TransferStatus} from '../settings/transfer.js'
 import {parseList} from '../state/database.js'
-import {isAlive} from '../../../config/process/identity.js'
 
 const SAMPLE_MS = 1000
 /**

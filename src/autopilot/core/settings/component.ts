@@ -1,5 +1,5 @@
-import type {DatabaseSummary} from './database.js'
 import {prose, type Prose} from '../../../domain/text/advice.js'
+import type {DatabaseSummary} from './database.js'
 
 /** A volume or bind mount of one service in a Compose file. */
 export interface ComposeMount {

@@ -1,7 +1,7 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {Secret} from '../../../domain/text/secret.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {Secret} from '../../../domain/text/secret.js'
 
 export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]

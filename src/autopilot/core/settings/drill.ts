@@ -1,6 +1,6 @@
 import {defined} from '../../../domain/defined.js'
-import {formatDuration} from '../../../domain/time/duration.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import {formatDuration} from '../../../domain/time/duration.js'
 import type {Dependent} from './health-check.js'
 
 /** A disaster recovery drill, such as for the loss of a node. Its steps are restores and manual tasks. */

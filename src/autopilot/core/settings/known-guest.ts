@@ -1,12 +1,12 @@
 import {ok, type Result} from 'neverthrow'
-import {dictionary} from '../../../domain/dictionary.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
+import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
 import {findGuestsByName, guestLabel, topicOf, type Guest} from '../../../domain/guest.js'
-import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
+import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {prose} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
 export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'>

@@ -1,5 +1,5 @@
-import type {ServiceSettings} from './settings.js'
 import {prose, type Prose} from '../../../domain/text/advice.js'
+import type {ServiceSettings} from './settings.js'
 
 /** A feature that the host of a service does not support, for example because of its license. */
 export interface Limitation {

@@ -1,9 +1,9 @@
 import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {groupBy} from '../../../domain/group-by.js'
+import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
-import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 
 /** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
 export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const

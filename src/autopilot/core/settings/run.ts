@@ -1,5 +1,5 @@
-import {hasReason, withDetails, type Failure, type FailureKind} from '../../../domain/failure.js'
 import type {FailureReason} from '../../../domain/failure-details.js'
+import {hasReason, withDetails, type Failure, type FailureKind} from '../../../domain/failure.js'
 
 /**
  * The result of one step of a job. `unknown` means that the step may or may not have completed, for example after an

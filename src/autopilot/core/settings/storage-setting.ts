@@ -1,5 +1,5 @@
-import type {BackupSettings, ServiceSettings} from './settings.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {BackupSettings, ServiceSettings} from './settings.js'
 
 /** A key of the config file that names the Proxmox storage for guest backups. */
 export interface StorageSetting {

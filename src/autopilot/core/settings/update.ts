@@ -1,8 +1,8 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {RemoteHost} from '../programs/program.js'
-import type {Plugin} from '../programs/plugin.js'
 import {counted} from '../../../domain/text/lines.js'
+import type {Plugin} from '../programs/plugin.js'
+import type {RemoteHost} from '../programs/program.js'
 
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]

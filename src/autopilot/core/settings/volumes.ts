@@ -1,4 +1,5 @@
 /** A Docker volume is known by its Compose service and mount point. Its path on the host changes when it is replaced. */
+
 import type {Component, ComposeMount} from './component.js'
 
 const VOLUME = /\/volumes\/[^/]+\/_data$/

@@ -1,8 +1,8 @@
 import {createHash} from 'node:crypto'
+import {compact} from '../../../domain/compact.js'
 import {isInFuture} from '../../../domain/time/clock.js'
-import type {BackupTarget} from '../settings/target.js'
-import {parseJson, type Database, type Row} from './database.js'
 import type {Listing, OwningJob} from '../drivers/destination.js'
+import type {BackupTarget} from '../settings/target.js'
 import {
   fromRecord,
   toRecord,
@@ -13,8 +13,8 @@ import {
   type Replica,
   type StoredHistory,
 } from './catalog-records.js'
+import {parseJson, type Database, type Row} from './database.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last

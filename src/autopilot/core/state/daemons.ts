@@ -1,11 +1,10 @@
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
+import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseJson, type Database} from './database.js'
-import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
 
 /** Where a running daemon serves its dashboard. */

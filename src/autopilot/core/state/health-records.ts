@@ -1,7 +1,7 @@
-import {monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
 import {defined} from '../../../domain/defined.js'
-import type {Database, Row} from './database.js'
 import type {HealthState, Health} from '../settings/health.js'
+import {monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
+import type {Database, Row} from './database.js'
 
 const HOUR_MS = 3_600_000
 const RESULTS_MS = 48 * HOUR_MS

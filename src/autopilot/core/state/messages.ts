@@ -1,3 +1,6 @@
+import {processIdentity, isAlive} from '../../../config/process/identity.js'
+import {defined} from '../../../domain/defined.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {
   kindOfEvent,
   type Notification,
@@ -6,10 +9,7 @@ import {
   type Severity,
   type Topic,
 } from '../settings/notification.js'
-import {defined} from '../../../domain/defined.js'
 import {parseList, type Database, type Row} from './database.js'
-import {processIdentity, isAlive} from '../../../config/process/identity.js'
-import type {Prose} from '../../../domain/text/advice.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
 
 export interface StoredNotification extends Notification {

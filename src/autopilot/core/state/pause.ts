@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../../domain/failure.js'
 
 /**

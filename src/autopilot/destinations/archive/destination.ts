@@ -1,12 +1,13 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {shareOf} from '../../core/backup-folder.js'
 import type {Destination, Listed, Listing} from '../../core/drivers/destination.js'
 import {unreadable} from '../../core/drivers/payload.js'
-import type {Receipt} from '../../core/state/catalog-records.js'
+import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
-import {shareOf} from '../../core/backup-folder.js'
+import type {Receipt} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
 import type {SharedFolder} from '../shared-folder.js'
@@ -15,7 +16,6 @@ import {addressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.j
 import {listedFrom, readManifest} from './manifest.js'
 import {listFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackup} from './upload.js'
-import {storedName} from '../../core/settings/settings.js'
 
 /**
  * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed

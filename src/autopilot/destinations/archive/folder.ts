@@ -2,10 +2,10 @@ import path from 'node:path'
 import {err, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
 import type {MarkedFolder} from '../marker.js'
 import {codeOf, SharedFolder} from '../shared-folder.js'
-import {storedName} from '../../core/settings/settings.js'
 
 /** The folder that holds one service's backup archives. Its disk has already been verified as the expected one. */
 export interface ServiceFolder {

@@ -3,9 +3,10 @@ import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {unreadable, type Payload, type ReadFailure, type Sink} from '../../core/drivers/payload.js'
-import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import {metered} from '../../core/programs/progress.js'
 import {drain, type Chunks} from '../../core/programs/streams.js'
+import {storedName} from '../../core/settings/settings.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
@@ -14,7 +15,6 @@ import {addressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceF
 import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
 import {decompressed, testedByDecompressor} from './packing.js'
 import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
-import {storedName} from '../../core/settings/settings.js'
 
 type OnDamage = (damage: Damage) => void
 

@@ -1,5 +1,5 @@
-import {formatSize} from '../../../domain/text/size.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {formatSize} from '../../../domain/text/size.js'
 import type {Methods} from './recommendation.js'
 
 /** The Proxmox storage and node that receive a guest's backups. */

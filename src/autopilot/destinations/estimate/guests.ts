@@ -1,12 +1,12 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import {ASSUMED_CHANGE, type StorageNeed} from '../../backup/catalog/forecast.js'
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
-import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import type {Failure} from '../../../domain/failure.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {resolveGuest} from '../../../services/lookup/guests.js'
 import type {Inventory} from '../../../services/lookup/inventory.js'
 import {Service} from '../../../services/service.js'
+import {ASSUMED_CHANGE, type StorageNeed} from '../../backup/catalog/forecast.js'
+import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 
 /**
  * Assumed ratio of backup size to disk size for a guest without backups, whose disk usage and compressibility are

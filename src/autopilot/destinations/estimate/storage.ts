@@ -1,12 +1,10 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import {guestNeedInRestic, storageUse, type StorageNeed, type StorageUse} from '../../backup/catalog/forecast.js'
-import {storageOf} from '../proxmox/volumes.js'
-import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import {
   forecastDestinations,
   keepOptions,
@@ -16,13 +14,15 @@ import {
   type DestinationForecast,
 } from '../../backup/forecast.js'
 import {scanTarget} from '../../backup/scan.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import {storageOf} from '../proxmox/volumes.js'
+import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
 import {measureDeduplication, type Deduplication} from './deduplication.js'
 import {GuestSizes} from './guests.js'
 import {METHODS, recommend, type Methods} from './recommendation.js'
-import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
-import {compact} from '../../../domain/compact.js'
 
 export interface ServiceEstimate extends Methods {
   readonly service: string

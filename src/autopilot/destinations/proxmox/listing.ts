@@ -4,6 +4,7 @@ import {ownerLabel, parseBackupVolume, type Backup} from '../../../domain/backup
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import {prose} from '../../../domain/text/advice.js'
 import type {BackupInventory} from '../../../services/backup/find.js'
 import {
   OTHER_GUEST,
@@ -13,12 +14,12 @@ import {
   type OtherStorages,
   type OwningJob,
 } from '../../core/drivers/destination.js'
-import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
-import {DEPLOY_AGAIN, isDeployed} from '../../platforms/proxmox/deployed.js'
 import {guestSelector} from '../../core/settings/settings.js'
 import {copyTargets, lacksStorage, sharedDestination, targetsBefore} from '../../core/settings/target.js'
-import {ownershipOf, ownershipOnOtherStorages} from './ownership.js'
+import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
+import {DEPLOY_AGAIN, isDeployed} from '../../platforms/proxmox/deployed.js'
 import {owningJob} from '../../platforms/proxmox/owning-job.js'
+import {ownershipOf, ownershipOnOtherStorages} from './ownership.js'
 import {
   cannotList,
   guestVolumes,
@@ -29,7 +30,6 @@ import {
   storageOf,
   type StorageContext,
 } from './volumes.js'
-import {prose} from '../../../domain/text/advice.js'
 
 /** The Proxmox storage and VMID under which a service's backups should be found. */
 interface Location {

@@ -4,10 +4,10 @@ import type {Guest} from '../../../domain/guest.js'
 import {configuredName, identifyingSettings, isSameGuest} from '../../../domain/guest/identity.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
-import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
 import {guestSelector} from '../../core/settings/settings.js'
-import type {GuestVolume, StorageContext} from './volumes.js'
+import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import type {GuestVolume, StorageContext} from './volumes.js'
 
 /** The identifying settings in each backup volume, by target name. */
 const SAVED_CONFIGS = new StoredValue<Record<string, Config>>('saved-configs')

@@ -1,12 +1,12 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {nameOf} from '../../../domain/backup/archive.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
-import {formatSizeMismatch} from '../../../domain/text/size.js'
+import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {formatSizeMismatch} from '../../../domain/text/size.js'
 import {parseChecksum, type Filter} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
@@ -19,12 +19,12 @@ import {
   type Sink,
   type Stream,
 } from '../../core/drivers/payload.js'
-import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
-import {reachableGuest} from '../../platforms/proxmox/capture.js'
-import {checksumOfVolume, runOnNode, streamVolume} from '../../platforms/proxmox/volume-files.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import type {Compression} from '../../core/settings/settings.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
+import {reachableGuest} from '../../platforms/proxmox/capture.js'
+import {checksumOfVolume, runOnNode, streamVolume} from '../../platforms/proxmox/volume-files.js'
 import {failedVerification, findVolume, isOnBackupServer, storageOf, type StorageContext} from './volumes.js'
 
 interface Compressor {

@@ -1,12 +1,12 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {FailureDetails} from '../../../domain/failure-details.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {ADD_STORAGE, NO_STORAGE} from '../../core/settings/target.js'
-import type {FailureDetails} from '../../../domain/failure-details.js'
+import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 
 /**
  * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in

@@ -13,11 +13,12 @@ import type {BackupRequest} from '../../../services/backup/send.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {TaskService} from '../../../services/task/tasks.js'
 import type {Upload, UploadOptions} from '../../core/drivers/destination.js'
+import {copyTargets} from '../../core/settings/target.js'
 import type {Label, Receipt} from '../../core/state/catalog-records.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 import {checkNotReplaced, reachableGuest} from '../../platforms/proxmox/capture.js'
 import {taskOptions} from '../../platforms/proxmox/tasks.js'
 import {checksumOfVolume} from '../../platforms/proxmox/volume-files.js'
-import {copyTargets} from '../../core/settings/target.js'
 import {
   deleteVolume,
   explainRemovedStorage,
@@ -29,7 +30,6 @@ import {
   type GuestVolume,
   type StorageContext,
 } from './volumes.js'
-import {StoredValue} from '../../core/state/stored-value.js'
 
 /** The run whose backup `BackupRunService` may have protected temporarily, by target name. */
 const PROTECTED_RUN = new StoredValue<string>('protected-run')

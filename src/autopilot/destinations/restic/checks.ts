@@ -4,9 +4,9 @@ import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {dailyShare} from '../../backup/catalog/read-back.js'
 import type {StoredFile} from './folder.js'
+import {storedBytes, type CheckedRepository} from './inspect.js'
 import {check} from './read-back/packs.js'
 import {creditBudget, nextRead} from './read-back/slices.js'
-import {storedBytes, type CheckedRepository} from './inspect.js'
 
 /**
  * The maximum number of bytes of changed repository files to verify while the user waits for a list of backups. A hard

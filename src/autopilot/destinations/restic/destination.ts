@@ -3,12 +3,13 @@ import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {shareOf} from '../../core/backup-folder.js'
 import type {Destination, FileQuery, Listed, Listing, ListOptions, ProbeResult} from '../../core/drivers/destination.js'
 import {unreadable} from '../../core/drivers/payload.js'
-import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import {hostLocation, repositoryAddress, repositoryHost, withoutLogin} from '../../core/settings/location.js'
+import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
-import {shareOf} from '../../core/backup-folder.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {signingKeyOf} from '../signing.js'
 import {FileListCache} from './file-list.js'
@@ -31,7 +32,6 @@ import {
   type SnapshotRecord,
 } from './snapshots.js'
 import {beginUpload} from './upload.js'
-import {storedName} from '../../core/settings/settings.js'
 
 /**
  * The destination driver for restic, which deduplicates data. restic reads local files directly. Files on other hosts

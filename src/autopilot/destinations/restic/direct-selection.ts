@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
@@ -10,7 +11,6 @@ import {literalPattern, patternsBelow} from '../../core/programs/tar.js'
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {ResticExit} from './restic.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The exit code of `restic backup` if some files could not be read. */
 export const INCOMPLETE = 3

@@ -5,9 +5,9 @@ import {Result, ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
+import {freeBytes} from '../../core/backup-folder.js'
 import {sha256Of} from '../../core/programs/streams.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
-import {freeBytes} from '../../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 
 /** The filler file that reserves disk space for `restic prune`. restic ignores this file. */

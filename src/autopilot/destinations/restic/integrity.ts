@@ -1,15 +1,15 @@
 import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
-import type {Damage} from '../../core/state/catalog-records.js'
 import {RESTIC_REPAIR_STEPS} from '../../backup/findings.js'
+import type {Damage} from '../../core/state/catalog-records.js'
 import {checkSlices, readChanged} from './checks.js'
+import {completeness, type CheckedRepository} from './inspect.js'
 import {shortId, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
 import {check, checkWritten, listPacks, readNewPacks} from './read-back/packs.js'
-import {completeness, type CheckedRepository} from './inspect.js'
 
 /**
  * Finds and records damage in a restic repository. A check that finds damage usually still returns success, so

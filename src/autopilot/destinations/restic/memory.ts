@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
-import type {Rotation} from './read-back/slices.js'
 import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'
+import type {Rotation} from './read-back/slices.js'
 
 // Each is stored by repository, and described at its accessor in `CheckHistory`.
 const DAMAGE = new StoredValue<'no' | 'yes'>('restic-damage')

@@ -1,10 +1,12 @@
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {compact} from '../../../domain/compact.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {freeBytes} from '../../core/backup-folder.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {freeBytes} from '../../core/backup-folder.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
 import {S3_CONNECTION_LIMIT, passwordFile, type Login} from './login.js'
@@ -12,8 +14,6 @@ import {NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from '.
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
-import {prose} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000

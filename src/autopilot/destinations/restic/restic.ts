@@ -11,8 +11,8 @@ import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {packBytes, type Login} from './login.js'
 import {LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
-import {followStatus, statusVariables} from './status-lines.js'
 import {Queue} from './queue.js'
+import {followStatus, statusVariables} from './status-lines.js'
 
 /** How long to wait for another process to unlock the repository. restic itself does not wait. */
 const LOCK_WAIT_MS = 2 * 3_600_000

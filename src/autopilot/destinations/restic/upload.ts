@@ -6,8 +6,9 @@ import {KIB} from '../../../domain/units.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
 import type {Payload} from '../../core/drivers/payload.js'
-import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
+import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
+import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
 import {mirrorFolder} from '../../platforms/files/temporary.js'
 import {isAbandoned} from '../abandoned.js'
 import {signingKeyOf} from '../signing.js'
@@ -34,7 +35,6 @@ import {
   type SnapshotRecord,
 } from './snapshots.js'
 import {writeStream, writeTree, type Draft, type WriteContext} from './write.js'
-import {storedName} from '../../core/settings/settings.js'
 
 /**
  * Prepares an upload: checks the repository, and removes the leftovers of interrupted uploads. Returns the failures of

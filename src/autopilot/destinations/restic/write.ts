@@ -5,8 +5,9 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree, Stream} from '../../core/drivers/payload.js'
-import type {Label} from '../../core/state/catalog-records.js'
 import {TarListing} from '../../core/programs/tar.js'
+import type {Label} from '../../core/state/catalog-records.js'
+import {INCOMPLETE, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
 import {
   changedDirectory,
   entryOf,
@@ -20,7 +21,6 @@ import {
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {ResticExit, RunOptions} from './restic.js'
-import {INCOMPLETE, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'
 
 const summarySchema = z.object({

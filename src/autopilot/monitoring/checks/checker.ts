@@ -1,10 +1,10 @@
 import {NodeLimit} from '../../../services/operation/node-limit.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {HealthCheck} from '../../core/settings/health-check.js'
 import type {CheckProblem, HealthCheckContext, Report} from '../../core/drivers/check.js'
+import type {HealthCheck} from '../../core/settings/health-check.js'
+import type {GuestCheck} from './guest.js'
 import {probe} from './probe.js'
 import {PushReports} from './reports.js'
-import type {GuestCheck} from './guest.js'
 
 const MAX_PROGRAMS = 16
 

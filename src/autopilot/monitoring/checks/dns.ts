@@ -1,7 +1,7 @@
 import {described, optional} from '../../../domain/described.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {hostName, text} from '../../core/settings/fields.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
-import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {describeSocketError} from './socket.js'
 
 const settings = {

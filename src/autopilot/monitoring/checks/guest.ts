@@ -1,6 +1,6 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import type {CheckKind, CheckProblem} from '../../core/drivers/check.js'
+import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 
 /**
  * The built-in health check that asks a hypervisor whether a guest is running. The query is passed in as a function,

@@ -1,7 +1,7 @@
 import {described} from '../../../domain/described.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {hostName} from '../../core/settings/fields.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
-import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 
 /** Errors that `ping` prints in a container without CAP_NET_RAW, or if a local firewall blocks outgoing packets. */
 const NOT_PERMITTED = /not permitted|permission denied|cap_net_raw/i

@@ -1,7 +1,7 @@
+import type {CheckKind} from '../../core/drivers/check.js'
 import {runPlugin, type Plugin} from '../../core/programs/plugin.js'
 import {ownPlugin, pluginKeys} from '../../core/settings/fields.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
-import type {CheckKind} from '../../core/drivers/check.js'
 
 interface PluginCheck extends HealthCheck {
   readonly plugin: Plugin

@@ -1,7 +1,7 @@
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
-import {CANNOT_CHECK, isPublic, type HealthCheck} from '../../core/settings/health-check.js'
-import type {Programs} from '../../core/programs/program.js'
 import type {HealthCheckContext, CheckProblem, CheckKind} from '../../core/drivers/check.js'
+import type {Programs} from '../../core/programs/program.js'
+import {CANNOT_CHECK, isPublic, type HealthCheck} from '../../core/settings/health-check.js'
 
 /**
  * Runs one health check. Never throws, so that a broken check cannot abort other checks. On a timeout, the check's

@@ -1,8 +1,8 @@
-import {formatDuration, parseDuration} from '../../../domain/time/duration.js'
 import {optional} from '../../../domain/described.js'
+import {formatDuration, parseDuration} from '../../../domain/time/duration.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {duration} from '../../core/settings/fields.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 
 const DEFAULT_INTERVAL = '25h'
 

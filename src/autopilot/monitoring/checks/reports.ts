@@ -1,7 +1,7 @@
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {StoredValue} from '../../core/state/stored-value.js'
 import type {Report} from '../../core/drivers/check.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 
 /** The last check-in, by service name. `at` is in ms since 1970. */
 const PUSH_REPORT = new StoredValue<{readonly at: number; readonly isGood: boolean}>('push-report')

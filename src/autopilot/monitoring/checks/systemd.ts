@@ -1,9 +1,9 @@
+import {described} from '../../../domain/described.js'
 import {FAILED_UNITS} from '../../../domain/shell/node-commands.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
-import {described} from '../../../domain/described.js'
+import type {CheckKind, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {sshHost, text} from '../../core/settings/fields.js'
 import {command} from './command.js'
-import type {CheckKind, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 
 const settings = {unit: described(text, 'Name of the systemd unit.'), host: sshHost}
 

@@ -1,7 +1,7 @@
 import {described} from '../../../domain/described.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
-import {hostName, port} from '../../core/settings/fields.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {hostName, port} from '../../core/settings/fields.js'
 import {lookupOf, describeSocketError} from './socket.js'
 
 const settings = {

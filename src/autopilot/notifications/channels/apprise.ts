@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {sendWith} from './command.js'
-import {channelKind, requiredSecret} from './kind.js'
 import {textWithLink, withoutMentions} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 
 /**
  * Maps alerts to Apprise notification types. Apprise has no priority option, so the receiving service derives its icon,

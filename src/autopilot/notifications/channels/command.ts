@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
+import {described} from '../../../domain/described.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Program, Programs} from '../../core/programs/program.js'
-import {described} from '../../../domain/described.js'
 import {words, commandArguments} from '../../core/settings/fields.js'
 import {channelKind} from './kind.js'
 

@@ -1,5 +1,5 @@
-import {channelKind, requiredSecret} from './kind.js'
 import {codeBlock} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
 const MAX_CHARACTERS = 2000

@@ -1,5 +1,5 @@
-import {channelKind, requiredSecret} from './kind.js'
 import {textWithLink} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 import {trustSettings} from './trust.js'
 

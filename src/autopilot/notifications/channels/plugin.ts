@@ -1,6 +1,6 @@
+import {described, optional} from '../../../domain/described.js'
 import {fail} from '../../../domain/failure.js'
 import {runPlugin} from '../../core/programs/plugin.js'
-import {described, optional} from '../../../domain/described.js'
 import {duration, pluginKeys, pluginName} from '../../core/settings/fields.js'
 import {channelKind} from './kind.js'
 

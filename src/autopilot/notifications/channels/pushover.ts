@@ -1,5 +1,5 @@
-import {channelKind, requiredSecret} from './kind.js'
 import {truncateText} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
 const SERVER = 'https://api.pushover.net/1/messages.json'

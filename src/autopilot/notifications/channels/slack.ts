@@ -1,6 +1,6 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import {channelKind, requiredSecret} from './kind.js'
 import {codeBlock} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
 const MAX_CHARACTERS = 8000

@@ -1,8 +1,8 @@
 import * as z from 'zod/mini'
 import {described} from '../../../domain/described.js'
 import {text} from '../../core/settings/fields.js'
-import {channelKind, requiredSecret} from './kind.js'
 import {truncateText} from './formatting.js'
+import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
 const MAX_CHARACTERS = 4096

@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import type {Socket} from 'node:net'
 import type {ConnectionOptions, TLSSocket} from 'node:tls'
 import * as z from 'zod/mini'
-import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {optional} from '../../../domain/described.js'
+import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {path} from '../../core/settings/fields.js'
 
 /** Channel settings for a notification server with a self-signed certificate or a private certificate authority. */

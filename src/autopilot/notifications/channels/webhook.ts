@@ -5,9 +5,9 @@ import {discord} from './discord.js'
 import {gotify} from './gotify.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
-import {trustSettings} from './trust.js'
 import {slack} from './slack.js'
 import {telegram} from './telegram.js'
+import {trustSettings} from './trust.js'
 
 /** The channel types whose request body a webhook can send, with its `format` setting. */
 export const FORMATS = {slack, discord, telegram, gotify}

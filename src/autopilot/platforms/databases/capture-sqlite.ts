@@ -1,12 +1,12 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 import {containerShell, readImage, withScratchContainer, writableMounts, writersOf} from './containers.js'
 import type {Database} from './engine.js'
 import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
 import type {Shell} from './shell.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
 
 const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
 /**

@@ -1,10 +1,10 @@
+import {compact} from '../../../domain/compact.js'
 import type {Component} from '../../core/settings/component.js'
 import {filesOf} from './activity.js'
 import {dumpFolder} from './capture-server.js'
 import {titleOf} from './list.js'
 import {totalsByDatabase, totalsOf, type Manifest} from './manifest.js'
 import type {DatabaseCapture} from './outcome.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * Maximum number of SQLite databases that a backup's record lists individually. A browser profile alone has hundreds.

@@ -5,9 +5,9 @@ import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import {inspectContainers, parseDockerJson} from '../docker/containers.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {failureOfProgram} from '../../core/programs/program.js'
+import {inspectContainers, parseDockerJson} from '../docker/containers.js'
 import {Shell, watchOutput} from './shell.js'
 
 /**

@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
@@ -11,7 +12,6 @@ import {literalPattern, isListed, listingProgram} from '../../core/programs/tar.
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import type {Database} from './engine.js'
 import {ENGINES} from './list.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Maximum number of paths in one command. */
 const MAX_NAMES = 500

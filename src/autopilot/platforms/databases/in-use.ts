@@ -1,10 +1,10 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkLinks, findDatabases, type Search} from './detect.js'
 import {titleOf, type Titled} from './list.js'
 import {Shell} from './shell.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * Shell script that prints the inodes of all files that other processes have open. It uses inodes because paths differ

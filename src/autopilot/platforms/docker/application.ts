@@ -1,12 +1,12 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import {fail, type Failure} from '../../../domain/failure.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
-import type {ComposeInvocation, Container} from './compose/types.js'
-import {locateProject, membersOf, renderProject, type ComposeProject} from './compose/project.js'
-import {inspectContainers, parseDockerJson} from './containers.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
 import {compact} from '../../../domain/compact.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {locateProject, membersOf, renderProject, type ComposeProject} from './compose/project.js'
+import type {ComposeInvocation, Container} from './compose/types.js'
+import {inspectContainers, parseDockerJson} from './containers.js'
 
 /** The settings of a Docker service. It has either `compose` or `container`. */
 export interface DockerService {

@@ -1,7 +1,7 @@
 import {described} from '../../../domain/described.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {sshHost, text} from '../../core/settings/fields.js'
 import {command} from '../../monitoring/checks/command.js'
-import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 
 const STATE = '{{.State.Status}}{{if .State.Health}} {{.State.Health.Status}}{{end}}'
 const settings = {container: described(text, 'Name or ID of the Docker container.'), host: sshHost}

@@ -2,10 +2,10 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
-import {isSystemPath, TEST_PROJECT, type Container} from './compose/types.js'
 import {projectNameOf} from './compose/command.js'
-import {LABEL, listContainers} from './containers.js'
 import {labeledInvocations} from './compose/invocations.js'
+import {isSystemPath, TEST_PROJECT, type Container} from './compose/types.js'
+import {LABEL, listContainers} from './containers.js'
 
 /** A Compose project or a single container on a host. */
 export interface DiscoveredApplication {

@@ -6,6 +6,7 @@
  * - In the containerd store, the default since Docker 29, an ID is the digest that a registry would use. `RepoDigests`
  *   only repeats the current tags: it is empty once a tag has moved, and set for an image that was built by hand.
  */
+
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 

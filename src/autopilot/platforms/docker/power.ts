@@ -3,10 +3,10 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
 import {readApplication, type Application, type DockerService} from './application.js'
+import {isRunning} from './backup/describe.js'
+import {checkMounts} from './compose/drift.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
 import type {Container} from './compose/types.js'
-import {checkMounts} from './compose/drift.js'
-import {isRunning} from './backup/describe.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.

@@ -1,12 +1,12 @@
 import * as z from 'zod/mini'
+import type {ConfigProblem} from '../../../config/problem.js'
 import {defined} from '../../../domain/defined.js'
 import {described, optional, titled} from '../../../domain/described.js'
 import {failAsync} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import type {ConfigProblem} from '../../../config/problem.js'
-import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from './settings.js'
-import {SECRET_SOURCES, secretKeys, text, certificateFingerprint} from '../../core/settings/fields.js'
 import {secretOf, type ConfigContext} from '../../core/config-context.js'
+import {SECRET_SOURCES, secretKeys, text, certificateFingerprint} from '../../core/settings/fields.js'
+import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from './settings.js'
 
 export const esxiHostSchema = z.strictObject({
   name: described(

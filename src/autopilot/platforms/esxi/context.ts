@@ -1,10 +1,10 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {EsxiHost, EsxiVmSettings} from './settings.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {Esxi} from './api/client.js'
 import {Session} from './api/session.js'
+import type {EsxiHost, EsxiVmSettings} from './settings.js'
 
 /** The context that the ESXi driver needs to work on the VM of one service. */
 export interface Context {

@@ -1,11 +1,11 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
-import type {EsxiHost} from './settings.js'
 import {Esxi} from './api/client.js'
 import {Session} from './api/session.js'
 import {listVms, type Inventory} from './api/vms.js'
 import {testRunOf} from './restore/sandbox.js'
+import type {EsxiHost} from './settings.js'
 
 /**
  * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails if a request to

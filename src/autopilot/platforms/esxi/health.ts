@@ -1,9 +1,9 @@
 import type {Autopilot} from '../../core/autopilot.js'
 import type {CheckProblem} from '../../core/drivers/check.js'
-import type {EsxiVmSettings} from './settings.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import {findVm} from './api/vms.js'
 import {clientOf, inSession} from './context.js'
+import type {EsxiVmSettings} from './settings.js'
 
 /** Returns why a VM is not running, or why its state is unknown. */
 export function findVmProblem(

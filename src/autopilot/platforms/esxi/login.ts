@@ -5,10 +5,10 @@ import {resolveSecret} from '../../../config/resolve-secret.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {parseIp} from '../../../domain/text/ip-address.js'
+import type {Secret} from '../../../domain/text/secret.js'
+import {validName} from '../../core/settings/known-guest.js'
 import type {EsxiLogin} from '../host-kind.js'
 import {esxiHostname, esxiUrl, type EsxiHost} from './settings.js'
-import {validName} from '../../core/settings/known-guest.js'
-import type {Secret} from '../../../domain/text/secret.js'
 
 export interface EsxiFlags {
   readonly 'esxi-fingerprint'?: readonly string[] | undefined

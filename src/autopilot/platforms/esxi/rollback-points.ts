@@ -1,4 +1,5 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {timeOfRun} from '../../core/settings/run.js'
 import type {RollbackPoint, RollbackProvider} from '../../core/settings/update.js'
@@ -6,7 +7,6 @@ import {createSnapshot, removeSnapshot, revertToSnapshot, settledSnapshots, type
 import {isLicenseRestriction} from './api/soap.js'
 import {findVm, powerOn, type Vm} from './api/vms.js'
 import {inSession, type Context} from './context.js'
-import {compact} from '../../../domain/compact.js'
 
 const PREFIX = 'homelab-update-'
 const NAME = /^homelab-update-(\d{8}-\d{6}-[\da-z]{4})$/

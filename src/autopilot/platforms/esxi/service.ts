@@ -1,11 +1,11 @@
 import * as z from 'zod/mini'
 import {optional} from '../../../domain/described.js'
-import type {GuestCheck} from '../../monitoring/checks/guest.js'
-import {esxiGuest, esxiLimitations} from './hypervisor.js'
-import {ESXI_BACKUP_MODES, esxiHostname} from './settings.js'
 import {text} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {GuestCheck} from '../../monitoring/checks/guest.js'
 import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
+import {esxiGuest, esxiLimitations} from './hypervisor.js'
+import {ESXI_BACKUP_MODES, esxiHostname} from './settings.js'
 
 /** A virtual machine on an ESXi host. */
 export const esxi: ServiceKind = {

@@ -1,6 +1,6 @@
-import type {Secret} from '../../../domain/text/secret.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Secret} from '../../../domain/text/secret.js'
 
 // The platform adds its own settings, because the core does not import platforms.
 declare module '../../core/settings/settings.js' {

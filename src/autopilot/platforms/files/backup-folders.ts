@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {isFolderResponsive} from '../../core/backup-folder.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {isFolderResponsive} from '../../core/backup-folder.js'
 import {backupFolderEntries} from './marked-folders.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * Matches the names of further files and folders in a backup folder that are not user data. They are created by the

@@ -1,6 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Payload} from '../../core/drivers/payload.js'
 import type {CaptureContext, Captured, Capturer} from '../../core/drivers/source.js'

@@ -2,8 +2,8 @@ import {sentences} from '../../../domain/text/advice.js'
 import {hostOf} from '../../core/programs/program.js'
 import {refusePodman} from '../docker/podman.js'
 import {findServices} from '../finders.js'
-import {SERVICES} from '../service-kinds.js'
 import type {HostKind} from '../host-kind.js'
+import {SERVICES} from '../service-kinds.js'
 
 /** Discovers the services on this machine or on an SSH host. Each service type supplies its own discovery script. */
 export const computer: HostKind = {

@@ -1,12 +1,12 @@
 import {ok, type Result} from 'neverthrow'
-import {BOOT_PATHS, COROSYNC_KEY} from '../../../domain/shell/node-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {BOOT_PATHS, COROSYNC_KEY} from '../../../domain/shell/node-commands.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {checkPaths, locate, withLinkTargets} from './paths.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
+import {checkPaths, locate, withLinkTargets} from './paths.js'
 import {fileSettings} from './settings.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** The configuration files needed to replace a Proxmox VE node with a fresh installation. */
 const NODE_PATHS = ['/etc/pve', '/etc/network/interfaces', '/etc/hosts', '/etc/hostname']

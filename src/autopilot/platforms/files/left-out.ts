@@ -1,11 +1,11 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isSystemPath} from '../docker/compose/types.js'
 import {isWithin, outermost, query} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {canonicalPath} from '../../core/settings/platform.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isSystemPath} from '../docker/compose/types.js'
 import {filesBesideBackups} from './backup-folders.js'
 import type {Selection} from './selection.js'
 

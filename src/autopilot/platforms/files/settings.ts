@@ -1,12 +1,12 @@
 import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
-import {fail} from '../../../domain/failure.js'
 import {described, optional} from '../../../domain/described.js'
+import {fail} from '../../../domain/failure.js'
 import {CONSISTENCIES, ENGINE_NAMES} from '../../core/settings/database.js'
 import {hostName, path, port, secretKeys, sshAddress, text} from '../../core/settings/fields.js'
+import type {Fields, Missing} from '../service-kind.js'
 import type {ServiceFiles} from './kind.js'
 import {checkPaths, withLinkTargets} from './paths.js'
-import type {Fields, Missing} from '../service-kind.js'
 
 const database = z.strictObject({
   engine: described(z.enum(ENGINE_NAMES), 'The database engine. `mysql` includes MariaDB.'),

@@ -2,6 +2,7 @@
  * Starts the containers that an interrupted backup has left stopped. After a power cut, Docker keeps them stopped
  * despite `restart: unless-stopped`.
  */
+
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'

@@ -1,11 +1,11 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {unitCheck} from '../../monitoring/checks/systemd.js'
 import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import type {RestoreSteps} from './kind.js'
+import {unitCheck} from '../../monitoring/checks/systemd.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
+import type {RestoreSteps} from './kind.js'
 import {fileSettings, listedFiles, missingPaths} from './settings.js'
 
 interface UnitService extends ServiceSettings {

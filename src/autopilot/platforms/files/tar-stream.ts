@@ -4,10 +4,10 @@ import {sinkFailure, type Sink, type Stream} from '../../core/drivers/payload.js
 import {startWithoutInput} from '../../core/programs/long-command.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {type Program, type Programs, type Running} from '../../core/programs/program.js'
-import type {Chunks} from '../../core/programs/streams.js'
-import {toBytes, withoutProcessIds, type TarHeader} from '../../core/programs/tar-format.js'
 import {metered} from '../../core/programs/progress.js'
+import type {Chunks} from '../../core/programs/streams.js'
 import {checkTar} from '../../core/programs/system.js'
+import {toBytes, withoutProcessIds, type TarHeader} from '../../core/programs/tar-format.js'
 import {absoluteName, ArchiveEnd} from '../../core/programs/tar.js'
 import {tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
 

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
+import {isAlive} from '../../../config/process/identity.js'
 import type {Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Programs} from '../../core/programs/program.js'
-import {isAlive} from '../../../config/process/identity.js'
 import type {AutopilotState} from '../../core/state/state.js'
 import {tryFiles} from './unpack.js'
 

@@ -3,9 +3,9 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import type {Payload, ReadFailure, Sink, Stream} from '../../core/drivers/payload.js'
-import type {FileEntry} from '../../core/state/catalog-records.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../../core/programs/program.js'
 import {listTar} from '../../core/programs/tar.js'
+import type {FileEntry} from '../../core/state/catalog-records.js'
 
 /** The error codes for writing to a pipe whose reader has exited. */
 const CLOSED_PIPE: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'])

@@ -1,8 +1,8 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {commonTree} from '../../backup/changes/paths.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
-import {commonTree} from '../../backup/changes/paths.js'
 
 /** With more unreadable paths than this below one backed-up path, their common folder is reported instead. */
 const MAX_PATHS = 5

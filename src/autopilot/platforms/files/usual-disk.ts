@@ -1,6 +1,8 @@
 /** Keeps a restore from writing below the mount point of a disk that is not mounted, also if /etc/fstab lacks it. */
+
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, inSequence, prose, type Advice} from '../../../domain/text/advice.js'
 import {problemOf} from '../../backup/catalog/verdict.js'
 import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
@@ -14,7 +16,6 @@ import {primaryTarget} from '../../core/settings/target.js'
 import type {Context} from './in-place/steps.js'
 import {mountPointsIn} from './in-place/survey.js'
 import {innermost} from './in-place/tree.js'
-import {homelab, inSequence, prose, type Advice} from '../../../domain/text/advice.js'
 
 /** Prints the real paths, and then the mount table. Entering each path first triggers an automount. */
 const LOCATE = `for path; do (cd -- "$path"); printf '%s\\0' "$(readlink -m -- "$path")"; done 2>/dev/null

@@ -1,4 +1,5 @@
 /** Finds the different versions of a file or folder in the backups of a service. Reads only their file lists. */
+
 import {createHash} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'

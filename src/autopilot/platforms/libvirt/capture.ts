@@ -1,4 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Capturer} from '../../core/drivers/source.js'
@@ -12,7 +13,6 @@ import {chainOf, firmwareStateOf} from './inventory.js'
 import {addOverlays, isBackupOverlay, isOverlay, mergeOverlays} from './overlays.js'
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {attribute, textAt} from './xml.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Shell script that writes its input to the file $1. */
 const WRITE = 'cat >"$1.new" && mv -- "$1.new" "$1" || { rm -f -- "$1.new"; exit 1; }'

@@ -1,8 +1,8 @@
 import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
+import {compact} from '../../../domain/compact.js'
 import type {Component} from '../../core/settings/component.js'
 import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
-import {compact} from '../../../domain/compact.js'
 
 // Reads and edits the XML definition of a libvirt VM, which libvirt calls a domain
 // (https://libvirt.org/formatdomain.html).

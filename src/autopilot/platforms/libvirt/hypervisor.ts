@@ -4,11 +4,11 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {Hypervisor} from '../../core/drivers/hypervisor.js'
 import {addressOf} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Backup} from '../../core/state/catalog-records.js'
 import {hostUpdater} from '../../updates/hosts.js'
 import {domainCapturer} from './capture.js'
 import {definitionFile} from './definition.js'
 import {domainOf, type Domain} from './virsh.js'
-import type {Backup} from '../../core/state/catalog-records.js'
 
 /**
  * Shell scripts that start and stop the libvirt VM named in $1. The stop script waits up to five minutes. It repeats

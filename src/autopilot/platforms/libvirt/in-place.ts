@@ -1,12 +1,13 @@
 import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Payload, Stream} from '../../core/drivers/payload.js'
 import type {Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
-import {shortBackupId} from '../../backup/catalog/selection.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {ServiceFiles} from '../files/kind.js'
@@ -19,7 +20,6 @@ import {chainOf} from './inventory.js'
 import {isOverlay, withoutRun} from './overlays.js'
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
-import {compact} from '../../../domain/compact.js'
 
 const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
 /** Shell script that saves the definition of the domain $1 to the file $2. */

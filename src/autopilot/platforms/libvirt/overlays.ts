@@ -1,11 +1,11 @@
 import type {Element} from '@xmldom/xmldom'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {CONFIG_FOLDER, disksOf, setImages, type Disk, type Image} from './definition.js'
 import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
-import {compact} from '../../../domain/compact.js'
 
 // An overlay is a qcow2 file that receives all writes to a disk, so that the underlying image stays unchanged. The
 // autopilot adds one before an update (`DISK.homelab-RUN`), and a temporary one during a backup (`*.homelab`).

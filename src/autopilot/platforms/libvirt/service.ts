@@ -1,15 +1,15 @@
-import {okAsync, ResultAsync} from 'neverthrow'
 import {posix} from 'node:path'
+import {okAsync, ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {optional} from '../../../domain/described.js'
+import {path} from '../../core/settings/fields.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {fileSettings} from '../files/settings.js'
+import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
 import {domainFiles} from './capture.js'
 import {libvirtGuest} from './hypervisor.js'
 import {UPDATE_OVERLAYS} from './overlays.js'
 import {domainOf, runOfTestGuest} from './virsh.js'
-import {path} from '../../core/settings/fields.js'
-import type {ServiceSettings} from '../../core/settings/settings.js'
-import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
-import {fileSettings} from '../files/settings.js'
 
 interface DomainService extends ServiceSettings {
   readonly domain: string

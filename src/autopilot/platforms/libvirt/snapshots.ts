@@ -1,5 +1,6 @@
 import type {Element} from '@xmldom/xmldom'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Limitation} from '../../core/settings/limitation.js'
@@ -19,7 +20,6 @@ import {
 } from './overlays.js'
 import type {Domain} from './virsh.js'
 import {find} from './xml.js'
-import {compact} from '../../../domain/compact.js'
 
 const SNAPSHOT_NAME = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 

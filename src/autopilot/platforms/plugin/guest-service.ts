@@ -1,9 +1,9 @@
 import {defined} from '../../../domain/defined.js'
 import {optional} from '../../../domain/described.js'
-import type {GuestCheck} from '../../monitoring/checks/guest.js'
-import {findGuestProblem, pluginHypervisor, pluginLimitations} from './hypervisor.js'
 import {hostName, text} from '../../core/settings/fields.js'
+import type {GuestCheck} from '../../monitoring/checks/guest.js'
 import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
+import {findGuestProblem, pluginHypervisor, pluginLimitations} from './hypervisor.js'
 import {plugin} from './service.js'
 
 const {exclude: _exclude, volatile: _volatile, ...pluginSettings} = plugin.settings

@@ -3,6 +3,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
+import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import type {
   RestoreContext,
   RestoreResult,
@@ -10,7 +11,6 @@ import type {
   RestorePlan,
   RestoreRequest,
 } from '../../core/drivers/restorer.js'
-import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {TEMPORARY_GUEST} from '../../core/programs/plugin.js'
 import {tarOf} from '../files/unpack.js'
 import {FEATURES, type PluginHost} from './host.js'

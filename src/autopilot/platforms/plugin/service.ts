@@ -1,13 +1,13 @@
 import {ok, type Result} from 'neverthrow'
+import {optional} from '../../../domain/described.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../../core/programs/plugin.js'
 import type {Programs} from '../../core/programs/program.js'
-import {optional} from '../../../domain/described.js'
 import {pluginKeys, pluginName} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {fileSettings} from '../files/settings.js'
 import {hasFiles} from '../files/staging.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
-import {fileSettings} from '../files/settings.js'
 
 interface PluginService extends ServiceSettings {
   readonly plugin: Plugin

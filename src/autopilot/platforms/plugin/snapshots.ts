@@ -1,9 +1,9 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {timeOfRun} from '../../core/settings/run.js'
 import type {RollbackPoint, RollbackProvider} from '../../core/settings/update.js'
 import {FEATURES, type PluginHost} from './host.js'
-import {compact} from '../../../domain/compact.js'
 
 const SNAPSHOT = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 

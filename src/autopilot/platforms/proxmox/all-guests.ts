@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
+import {identityOf} from '../../../domain/guest/identity.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -10,9 +11,8 @@ import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {identityOf} from '../../../domain/guest/identity.js'
-import {withoutTestGuests} from './test-guests.js'
 import {nextGuests, type KnownGuest, type SeenGuest} from '../../core/settings/known-guest.js'
+import {withoutTestGuests} from './test-guests.js'
 
 const READS = 8
 

@@ -8,10 +8,10 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {Activity, Hypervisor} from '../../core/drivers/hypervisor.js'
 import {guestAccess} from '../../core/programs/guest-programs.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
-import {GuestUpdates} from './updates.js'
 import {guestCapturer} from './capture.js'
 import {checkEnabled} from './deployed.js'
 import {guestRestorer} from './restorer.js'
+import {GuestUpdates} from './updates.js'
 
 const POWER_MS = 600_000
 

@@ -1,6 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import {exemptionOf} from '../../../domain/audit/coverage.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {AccessRepository} from '../../../repositories/access/access.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'

@@ -1,6 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {guestsOfJob} from '../../../domain/job/job.js'
 import type {OwningJob} from '../../core/drivers/destination.js'

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import type {ClusterResources, ClusterStatus} from '../../../domain/cluster/resources.js'
+import type {StorageAccess} from '../../../domain/cluster/stalled.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {BackupJob} from '../../../domain/job/job.js'
 import {scheduledJobs} from '../../../domain/job/last-run.js'
@@ -25,7 +26,6 @@ import {GuestService, resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {StorageCheck} from '../../../services/storage/check.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
-import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 
 /** Caches a cluster's API responses, separately for each batch of operations. */
 class Batches {

@@ -1,18 +1,23 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
-import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {settingNames} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {uidOf} from '../../../domain/guest/identity.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {withoutHarmlessLines} from '../../../domain/raw-lxc-keys.js'
+import {isOperation} from '../../../domain/shell/node-commands.js'
+import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
+import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {otherGuestWarning} from '../../../services/backup/in-place.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
+import {otherGuestWarning} from '../../../services/backup/in-place.js'
+import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {needsOvercommit, RESTORE_ANYWAY} from '../../../services/backup/restore-space.js'
-import type {NodeShell} from '../../../services/node/node-shell.js'
 import {
   restoredText,
   restoreQuestion,
@@ -20,6 +25,8 @@ import {
   rootSteps,
   stopStep,
 } from '../../../services/backup/restore-text.js'
+import type {NodeShell} from '../../../services/node/node-shell.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {
   RestoreContext,
@@ -29,7 +36,6 @@ import type {
   Restorer,
   RestoreRequest,
 } from '../../core/drivers/restorer.js'
-import {shortBackupId} from '../../backup/catalog/selection.js'
 import {outcomeOf} from '../../core/settings/run.js'
 import {deployAllows, type ServiceSettings} from '../../core/settings/settings.js'
 import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
@@ -39,12 +45,6 @@ import {guestTester} from './sandbox.js'
 import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
 import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
-import {identifyCluster} from '../../../services/backup-test/identify.js'
-import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
-import {hasFilledPool} from '../../../domain/storage/pool-watch.js'
-import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
-import {withoutHarmlessLines} from '../../../domain/raw-lxc-keys.js'
-import {isOperation} from '../../../domain/shell/node-commands.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 

@@ -1,10 +1,10 @@
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {optional} from '../../../domain/described.js'
-import {guestActivity, proxmoxGuest} from './hypervisor.js'
 import {text} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fromHypervisor, type ServiceKind} from '../service-kind.js'
+import {guestActivity, proxmoxGuest} from './hypervisor.js'
 
 /** The service type for a Proxmox VE virtual machine. */
 export const vm: ServiceKind = {

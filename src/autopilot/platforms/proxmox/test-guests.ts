@@ -1,12 +1,12 @@
+import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {Guest} from '../../../domain/guest.js'
 import {identityOf} from '../../../domain/guest/identity.js'
 import type {VmidSpan} from '../../../domain/guest/vmid.js'
-import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import {isOnline} from '../../../domain/restore-test/isolation.js'
+import {RESTORE_TASKS, testRunOf} from '../../../domain/restore-test/test-guest.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {TaskListService} from '../../../services/task/list.js'
-import {isOnline} from '../../../domain/restore-test/isolation.js'
-import {RESTORE_TASKS, testRunOf} from '../../../domain/restore-test/test-guest.js'
 import {type KnownGuest} from '../../core/settings/known-guest.js'
 
 const MAX_TASKS = 1000

@@ -1,5 +1,4 @@
 import type {Result} from 'neverthrow'
-
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'

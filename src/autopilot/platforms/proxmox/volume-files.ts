@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
-import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import type {Failure} from '../../../domain/failure.js'
+import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import {
   CHECKSUM_LINE,
   parseChecksum,

@@ -5,11 +5,11 @@ import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import type {Source} from '../../core/drivers/source.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
-import {readServerState} from './state.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fileSource} from '../files/files.js'
 import type {ServiceFiles} from '../files/kind.js'
 import {checkPaths} from '../files/paths.js'
+import {readServerState} from './state.js'
 
 const BOOT = '/boot'
 /** The folders in which Unraid keeps its previous version after an upgrade. */

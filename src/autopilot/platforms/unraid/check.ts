@@ -1,10 +1,10 @@
 import {counted} from '../../../domain/text/lines.js'
+import type {CheckKind, CheckWith, ComponentResult, CheckProblem} from '../../core/drivers/check.js'
 import type {RemoteHost} from '../../core/programs/program.js'
-import {readServerState, type Disk, type ParityCheck, type ServerState} from './state.js'
 import {sshHost} from '../../core/settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import {problemOf} from '../../monitoring/checks/command.js'
-import type {CheckKind, CheckWith, ComponentResult, CheckProblem} from '../../core/drivers/check.js'
+import {readServerState, type Disk, type ParityCheck, type ServerState} from './state.js'
 
 const settings = {host: sshHost}
 

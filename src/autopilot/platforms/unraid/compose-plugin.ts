@@ -1,9 +1,9 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {ComposeInvocation} from '../docker/compose/types.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {ComposeInvocation} from '../docker/compose/types.js'
 import {parseIni} from './ini.js'
 
 const PLUGIN = '/boot/config/plugins/compose.manager'

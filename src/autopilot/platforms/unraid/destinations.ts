@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
-import {isOnShare, sharePath} from './shares.js'
+import {compact} from '../../../domain/compact.js'
+import {pathInShare} from '../../core/backup-folder.js'
 import {
   THIS_MACHINE,
   hostLocation,
@@ -8,8 +9,7 @@ import {
   shareServer,
 } from '../../core/settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {pathInShare} from '../../core/backup-folder.js'
-import {compact} from '../../../domain/compact.js'
+import {isOnShare, sharePath} from './shares.js'
 
 type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
 

@@ -1,18 +1,17 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {loadProjectMemory, saveProjectMemory} from '../docker/compose/memory.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
-import {readComposePlugin, type PluginProject} from './compose-plugin.js'
-import {findContainer, isAnonymousVolume, isManaged, reconnectNetworkUsers, recreateContainer} from './containers.js'
-import {duplicatePaths} from './shares.js'
-import {templateDrift} from './templates.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isOutdated, recreateContainers, type Recreate} from '../docker/backup/create.js'
 import {docker, readDefinitions} from '../docker/backup/definitions.js'
 import {realPaths} from '../docker/backup/describe.js'
 import {dockerRestore} from '../docker/backup/restore.js'
+import {loadProjectMemory, saveProjectMemory} from '../docker/compose/memory.js'
 import type {ServiceFiles} from '../files/kind.js'
+import {readComposePlugin, type PluginProject} from './compose-plugin.js'
+import {findContainer, isAnonymousVolume, isManaged, reconnectNetworkUsers, recreateContainer} from './containers.js'
 import {
   currentTemplate,
   DEFINITION_FILE,
@@ -21,7 +20,8 @@ import {
   writeDefinition,
   type Definition,
 } from './definition.js'
-import type {Prose} from '../../../domain/text/advice.js'
+import {duplicatePaths} from './shares.js'
+import {templateDrift} from './templates.js'
 
 /** Adds support for Unraid's container templates and Compose plugin to the backup and restore of Docker services. */
 export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {

@@ -1,7 +1,7 @@
 import {posix} from 'node:path'
+import type {MountedPath, StorageLayout} from '../../core/settings/platform.js'
 import {isSystemPath} from '../docker/compose/types.js'
 import {sharePath} from './shares.js'
-import type {MountedPath, StorageLayout} from '../../core/settings/platform.js'
 
 /** Matches the Unraid folders that hold all shares, or the data of all containers. */
 const OVERVIEW = /^\/mnt(?:\/[^/]+|\/user\/appdata)?$/

@@ -1,6 +1,10 @@
 import {ok, safeTry} from 'neverthrow'
 import type {Clock} from '../../../domain/time/clock.js'
 import type {Programs} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Updater} from '../../core/settings/update.js'
+import {ImageUpdates} from '../docker/updates/images.js'
+import type {Stack} from '../docker/updates/stack.js'
 import {
   checkRecreatable,
   findContainer,
@@ -10,10 +14,6 @@ import {
   startContainer,
   type Server,
 } from './containers.js'
-import type {ServiceSettings} from '../../core/settings/settings.js'
-import type {Updater} from '../../core/settings/update.js'
-import {ImageUpdates} from '../docker/updates/images.js'
-import type {Stack} from '../docker/updates/stack.js'
 
 /** Returns the updater of a container that Unraid has created from a template. */
 export function unraidUpdater(service: ServiceSettings, programs: Programs, clock: Clock): Updater {

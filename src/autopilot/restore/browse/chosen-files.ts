@@ -3,15 +3,15 @@ import path from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {TaskResult} from '../../../services/operation/plan.js'
+import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import {openBackup} from '../../backup/lookup.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Backup} from '../../core/state/catalog-records.js'
 import {extract} from '../../platforms/files/restore-files.js'
 import {discardFolder} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {findPart, type WantedPath} from './listing.js'
-import type {Backup} from '../../core/state/catalog-records.js'
 
 /** The JSON output of restoring one file or folder. */
 export interface ChosenFile extends TaskResult {

@@ -3,15 +3,15 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseExport, type StoredExport} from '../../../services/resource/stored-export.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import {selectBackup} from '../../backup/catalog/selection.js'
 import {chooseBackup, listBackups, openBackup} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import {readEntries} from '../../core/programs/tar-entries.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
-import {tarOf} from '../../platforms/files/unpack.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {tarOf} from '../../platforms/files/unpack.js'
 
 /**
  * Size limit for an export of the cluster's configuration, which is read into memory. Real exports take about 3 KiB per

@@ -1,12 +1,12 @@
 import path from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {commonTree} from '../../backup/changes/paths.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import {listFiles} from '../../platforms/files/restore-part.js'
-import {commonTree} from '../../backup/changes/paths.js'
 import {withoutChecksum} from './listing.js'
 
 export interface FolderEntry {

@@ -1,17 +1,17 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {maskSavedConfig} from '../../../domain/backup/saved-config.js'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
-import {maskSavedConfig} from '../../../domain/backup/saved-config.js'
-import {Inventory} from '../../../services/lookup/inventory.js'
-import {resolveGuest} from '../../../services/lookup/guests.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {resolveGuest} from '../../../services/lookup/guests.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import {newestIntact} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
-import type {BundledGuest} from './bundle.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import type {BundledGuest} from './bundle.js'
 
 /** The last known description of a guest, by service name. */
 const BUNDLED_GUEST = new StoredValue<CachedGuest>('bundled-guest')

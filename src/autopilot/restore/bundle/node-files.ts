@@ -3,9 +3,9 @@ import {COROSYNC_KEY, nodeCommand} from '../../../domain/shell/node-commands.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isDeployed} from '../../platforms/proxmox/deployed.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
 import type {Component} from '../../core/settings/component.js'
+import {isDeployed} from '../../platforms/proxmox/deployed.js'
 import type {NodeFile} from './bundle.js'
 
 const LINE = /^((?:\/[\w@+-][\w.@+-]*)+) ([\w+/=]*)$/

@@ -5,14 +5,14 @@ import {Document, isAlias, isMap, isPair, isScalar, isSeq, parseAllDocuments, vi
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {decodeText} from '../../../domain/text/decode.js'
-import {isSecret} from '../../notifications/channels/kind.js'
-import {CHANNELS} from '../../notifications/channels/list.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import {secretOf, variablesOf, type ConfigContext} from '../../core/config-context.js'
 import {secretCommandEnvironment, withoutOtherStorages} from '../../core/programs/environment.js'
 import {secretsOf} from '../../core/programs/plugin.js'
-import {environmentFiles, portableVariables} from '../kit/access.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {isSecret} from '../../notifications/channels/kind.js'
+import {CHANNELS} from '../../notifications/channels/list.js'
+import {environmentFiles, portableVariables} from '../kit/access.js'
 
 /** The folder of recovered secrets, relative to the config file. */
 export const SECRETS = 'secrets/recovered'

@@ -1,14 +1,14 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
 import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
 import {utf8Text} from '../../../domain/text/bytes.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {repositoryLogin, type Login} from '../../destinations/restic/login.js'
 import {rcloneConfig, RcloneRemotes} from '../../core/programs/rclone.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
+import {repositoryLogin, type Login} from '../../destinations/restic/login.js'
 
 const MAX_BYTES = 16_384
 

@@ -3,8 +3,8 @@ import {Result} from 'neverthrow'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
-import {accessTo} from './access.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import {accessTo} from './access.js'
 
 const PRINTED_KITS = new StoredValue<readonly PrintedKit[]>('printed-kits')
 /** The fingerprint of the encryption key that a recovery kit gives access to, by storage. */

@@ -4,9 +4,9 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
-import {smallText} from './access.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
+import {smallText} from './access.js'
 
 /**
  * Matches default SSH key names. Such keys give access to much more than the backups, so the recovery kit never

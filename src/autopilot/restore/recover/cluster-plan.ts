@@ -1,6 +1,5 @@
 import os from 'node:os'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {Failure} from '../../../domain/failure.js'
 import {interfaceName} from '../../../domain/resource/network/interface-order.js'
 import type {Pve} from '../../../repositories/pve.js'

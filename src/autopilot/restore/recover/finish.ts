@@ -2,10 +2,10 @@ import type {Result} from 'neverthrow'
 import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, inSequence, prose} from '../../../domain/text/advice.js'
-import type {NameMapping, Note} from './cluster/types.js'
-import type {RecoveryPlan, StepResult} from './types.js'
 import type {Bundle} from '../bundle/bundle.js'
+import type {NameMapping, Note} from './cluster/types.js'
 import type {OpenedRecovery} from './open.js'
+import type {RecoveryPlan, StepResult} from './types.js'
 
 const SUBJECT = 'autopilot'
 const NO_JOBS: Note = {

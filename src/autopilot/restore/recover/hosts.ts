@@ -1,14 +1,14 @@
 import {posix} from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import {openBackup} from '../../backup/lookup.js'
-import {readApplication} from '../../platforms/docker/application.js'
 import {isWithin, query} from '../../core/programs/paths.js'
-import type {BundledGuest} from '../bundle/bundle.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {readApplication} from '../../platforms/docker/application.js'
+import type {BundledGuest} from '../bundle/bundle.js'
 import {movedPath} from './moves.js'
 
 /** Shell function that tests a path for data. Empty folders and `lost+found` are none, but an unreadable folder is. */

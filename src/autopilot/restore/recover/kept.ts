@@ -1,7 +1,9 @@
 /** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
+
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {inspect} from '../../backup/changes/inspection.js'
 import {isWithinAny} from '../../backup/changes/paths.js'
@@ -18,7 +20,6 @@ import {restoreCommand} from './backups.js'
 import {writtenPaths} from './hosts.js'
 import {movedPath} from './moves.js'
 import type {PlannedService, StepResult} from './types.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
 
 /** What kept files lack, and the command that brings it back. */
 type Loss = Required<Pick<StepResult, 'hint' | 'problem'>>

@@ -1,14 +1,15 @@
 /** Restores the folders of this machine to other paths, for example into the home folder of another user. */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
 import {parseAllDocuments, visit, type Document, type YAMLMap} from 'yaml'
 import type {AppEnvironment} from '../../../config/locations.js'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin, localPath, outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE} from '../bundle/portable-config.js'
-import {compact} from '../../../domain/compact.js'
 
 /** New absolute paths by old ones. An entry also moves everything below its folder, unless a deeper entry applies. */
 export type Moves = Readonly<Record<string, string>>

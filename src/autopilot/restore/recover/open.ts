@@ -7,19 +7,18 @@ import {configFolder} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
-import {withCleanup} from '../../core/drivers/payload.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
-import {withMoves, type Moves} from './moves.js'
-import type {RecoverySource} from './types.js'
-import {smallText} from '../kit/access.js'
-import type {BackupStorage, Bundle} from '../bundle/bundle.js'
-import {addCommand} from '../bundle/storages.js'
+import {withCleanup} from '../../core/drivers/payload.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {bundleTargets, destinationsOf, PRIMARY} from '../../core/settings/target.js'
 import type {BundleIndex} from '../bundle/bundle-index.js'
+import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {readConfig} from '../bundle/collect.js'
-import {readKit, type KitContent} from '../kit/file.js'
 import type {ConfigFile} from '../bundle/portable-config.js'
+import {addCommand} from '../bundle/storages.js'
+import {smallText} from '../kit/access.js'
+import {readKit, type KitContent} from '../kit/file.js'
+import {withMoves, type Moves} from './moves.js'
 import {
   accessFrom,
   backupFolderIn,
@@ -28,6 +27,7 @@ import {
   type StoredBundle,
   type RecoveryHost,
 } from './read-bundle.js'
+import type {RecoverySource} from './types.js'
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**

@@ -1,13 +1,13 @@
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {Bundle} from '../bundle/bundle.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {AutopilotState} from '../../core/state/state.js'
+import {StoredValue} from '../../core/state/stored-value.js'
+import type {Bundle} from '../bundle/bundle.js'
 import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
-import {StoredValue} from '../../core/state/stored-value.js'
 
 /** When a recovered guest was first started, in ms since 1970, by the run that restored it. */
 const FIRST_START = new StoredValue<number>('first-start')

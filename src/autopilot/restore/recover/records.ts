@@ -1,7 +1,7 @@
+import {compact} from '../../../domain/compact.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {Moves} from './moves.js'
 import {restoreStep, STEPS, type RecoveryPlan, type StepResult} from './types.js'
-import {compact} from '../../../domain/compact.js'
 
 const RECENT_STEPS = 100
 

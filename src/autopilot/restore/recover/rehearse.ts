@@ -1,11 +1,11 @@
 import {err, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {planRecovery} from './plan.js'
-import type {RecoveryPlan} from './types.js'
 import {bundleTargets, PRIMARY, storesFiles} from '../../core/settings/target.js'
 import {openRecovery} from './open.js'
+import {planRecovery} from './plan.js'
 import type {RecoveryHost} from './read-bundle.js'
+import type {RecoveryPlan} from './types.js'
 
 /**
  * Plans a dry run of a disaster recovery. It reads the backed-up configuration from a secondary destination, or from

@@ -2,8 +2,8 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
-import {secretOf} from '../../core/config-context.js'
 import {localZone} from '../../../domain/time/zone.js'
+import {secretOf} from '../../core/config-context.js'
 
 /**
  * Returns the password from restic's environment variables; undefined if none is set. Fails with `config-invalid` if

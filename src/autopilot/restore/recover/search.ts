@@ -8,6 +8,7 @@ import type {GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
 import type {BackupJob} from '../../../domain/job/job.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {prose, runOn} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -20,7 +21,6 @@ import {distinct} from './cluster/mapping.js'
 import type {Note} from './cluster/types.js'
 import {missingStorages} from './storages.js'
 import {otherGuestNote, withStoredGuests, type StoredGuest} from './stored-guests.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
 
 /** Proxmox VE reports this size for a snapshot on a backup server that is unfinished or has a damaged manifest. */
 const INCOMPLETE_SIZE = 1

@@ -1,15 +1,15 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isMasked} from '../../../domain/resource/masks.js'
-import {Secret} from '../../../domain/text/secret.js'
 import {splitList, type Settings} from '../../../domain/resource/settings.js'
+import {prose} from '../../../domain/text/advice.js'
+import {Secret} from '../../../domain/text/secret.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {distinct} from './cluster/mapping.js'
 import {readSaved, settingsOf} from './cluster/saved.js'
 import type {NameMapping, Note} from './cluster/types.js'
-import {prose} from '../../../domain/text/advice.js'
 
 /**
  * Storage options that are not copied to the new cluster as they are. For example, Proxmox VE sets `shared` itself for

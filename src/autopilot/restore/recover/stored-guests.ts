@@ -5,15 +5,15 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {isListedAs, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
+import type {Backup} from '../../core/state/catalog-records.js'
 import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
 import type {Bundle, BundledGuest, Discovery} from '../bundle/bundle.js'
-import {isListedAs, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
 import {readSaved} from './cluster/saved.js'
 import type {Note} from './cluster/types.js'
-import type {Backup} from '../../core/state/catalog-records.js'
 
 /** Service names become file names, and a backup can contain a name of any length. */
 const MAX_NAME_LENGTH = 63

@@ -1,9 +1,9 @@
+import type {Prose} from '../../../domain/text/advice.js'
 import type {Bypassed} from '../../backup/bypassed.js'
+import type {Backup, Hold} from '../../core/state/catalog-records.js'
 import type {Discovery} from '../bundle/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 import type {Moves} from './moves.js'
-import type {Backup, Hold} from '../../core/state/catalog-records.js'
-import type {Prose} from '../../../domain/text/advice.js'
 
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a

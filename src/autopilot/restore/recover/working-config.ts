@@ -7,10 +7,10 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {passwordFile} from '../../destinations/restic/login.js'
+import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
 import {environmentFiles} from '../kit/access.js'
 import type {KitContent} from '../kit/file.js'
 import {sshKeyName} from '../kit/ssh.js'
-import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
 
 /** A destination's settings for the config file, and the secret files that they refer to. */
 interface DestinationConfig {

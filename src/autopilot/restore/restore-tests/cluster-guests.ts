@@ -1,16 +1,16 @@
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import type {BackupTest} from '../../../domain/restore-test/result.js'
 import type {NamedCheck} from '../../../domain/restore-test/check.js'
+import type {BackupTest} from '../../../domain/restore-test/result.js'
+import type {Prose} from '../../../domain/text/advice.js'
+import {guestOfService, notTestable, verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
-import {guestOfService, notTestable, verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import {CHECK_MS, healthChecksOf} from './guests.js'
 import type {RunningTest, TestProof} from './trial.js'
-import type {Prose} from '../../../domain/text/advice.js'
 
 /** Returns the health checks of a service in the form that the engine of `backup test` runs. */
 export function namedChecks(trial: RunningTest): NamedCheck[] {

@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
@@ -6,14 +7,13 @@ import {failedUnitsWarning, parseFailedUnits} from '../../../domain/restore-test
 import {isShellRefused} from '../../../domain/shell/shell-refused.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
-import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
 import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import type {InsideCheck} from '../../core/drivers/check.js'
-import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
+import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
-import {inPhase, type RunningTest} from './trial.js'
+import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
-import {compact} from '../../../domain/compact.js'
+import {inPhase, type RunningTest} from './trial.js'
 
 export const CHECK_MS = 300_000
 const PAUSE_MS = 5000

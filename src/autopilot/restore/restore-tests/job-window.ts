@@ -1,6 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import {estimateRestoreMs, jobConflict} from '../../../domain/restore-test/rules.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {estimateRestoreMs, jobConflict} from '../../../domain/restore-test/rules.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'

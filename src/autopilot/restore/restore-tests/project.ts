@@ -6,20 +6,21 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
+import {notTestable} from '../../backup/catalog/test-outcome.js'
 import {withCleanup} from '../../core/drivers/payload.js'
+import type {Programs} from '../../core/programs/program.js'
+import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import {isProjectCheck} from '../../monitoring/checks/probe.js'
+import {insideCheck} from '../../platforms/check-kinds.js'
+import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
+import {containersOf} from '../../platforms/docker/compose/project.js'
 import {
   containerProblems,
   isSystemPath,
   TEST_PROJECT,
   type ContainerProblem,
 } from '../../platforms/docker/compose/types.js'
-import {containersOf} from '../../platforms/docker/compose/project.js'
 import {LABEL, runDocker} from '../../platforms/docker/containers.js'
-import type {Programs} from '../../core/programs/program.js'
-import {notTestable} from '../../backup/catalog/test-outcome.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
-import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {imageFor} from './images.js'
 import {isolationBreach, createdSchema} from './inspection.js'
@@ -35,7 +36,6 @@ import {
 } from './isolated-project.js'
 import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
 import type {RecordedService} from './recorded-services.js'
-import {insideCheck} from '../../platforms/check-kinds.js'
 
 /** Time limit for starting the containers, because Compose waits for dependencies indefinitely. */
 const START_MS = 900_000

@@ -1,10 +1,10 @@
+import {homelab} from '../../../domain/text/advice.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {hasPassed, testHistory} from '../../backup/catalog/test-outcome.js'
 import {nextStep} from '../../core/alert.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {StoredValue} from '../../core/state/stored-value.js'
-import {hasPassed, testHistory} from '../../backup/catalog/test-outcome.js'
 import {INTERVAL_DAYS} from './due.js'
-import {homelab} from '../../../domain/text/advice.js'
 
 /** `since` is the last test that ran, or else when the service was first seen with a backup, in ms since 1970. */
 const UNTESTED = new StoredValue<{readonly since: number; readonly isReported: boolean}>('untested')

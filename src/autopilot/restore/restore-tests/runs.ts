@@ -2,11 +2,12 @@ import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {formatDuration} from '../../../domain/time/duration.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
+import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
-import type {LeftoverGuest, TestOverrides} from '../../core/drivers/restorer.js'
 import {UNSIGNED} from '../../backup/catalog/selection.js'
+import {targetStatus} from '../../backup/catalog/target-status.js'
 import {
   hasPassed,
   isNotTestable,
@@ -15,20 +16,19 @@ import {
   testHistory,
   verdictOfFailure,
 } from '../../backup/catalog/test-outcome.js'
-import {targetStatus} from '../../backup/catalog/target-status.js'
 import {openBackup} from '../../backup/lookup.js'
+import type {LeftoverGuest, TestOverrides} from '../../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions} from '../../core/runs/service-runs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import type {Backup} from '../../core/state/catalog-records.js'
 import {namedChecks, proofOf, remarksOf, unstartedTest} from './cluster-guests.js'
-import {backupToTest} from './subject.js'
 import {dueForTest, longestUntested, type TestCandidate} from './due.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
 import {checkJobWindow} from './job-window.js'
+import {backupToTest} from './subject.js'
 import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
-import type {Backup} from '../../core/state/catalog-records.js'
-import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 
 export interface RestoreTestResult extends TestProof {
   readonly service: string

@@ -1,13 +1,13 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isInFuture} from '../../../domain/time/clock.js'
+import {isNewer} from '../../backup/catalog/selection.js'
+import {testHistory} from '../../backup/catalog/test-outcome.js'
+import {chooseBackup, knownBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
-import {isNewer} from '../../backup/catalog/selection.js'
-import {testHistory} from '../../backup/catalog/test-outcome.js'
-import {chooseBackup, knownBackups, searchBackups} from '../../backup/lookup.js'
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */
 const COPY_INTERVAL = 4

@@ -1,10 +1,10 @@
 import {ResultAsync, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {BackupData} from '../../core/drivers/restorer.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import type {Prose} from '../../../domain/text/advice.js'
 
 export type TestPhase = 'boot' | 'check' | 'choose' | 'isolate' | 'restore' | 'start'
 

@@ -1,13 +1,13 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
-import type {Failure} from '../../../domain/failure.js'
+import {compact} from '../../../domain/compact.js'
 import {disksOf} from '../../../domain/device/disks.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isInCluster} from '../../core/settings/target.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The locations of the guests, disks and backups in the Proxmox VE cluster. */
 export interface ClusterMap {

@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {compact} from '../../../domain/compact.js'
 import {dependsOnNode} from '../../../domain/audit/remedies.js'
 import {storagesInUse} from '../../../domain/audit/survival.js'
+import {compact} from '../../../domain/compact.js'
 import type {Guest} from '../../../domain/guest.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import {lostWithAny} from '../../backup/catalog/survival.js'
-import {esxiHostname, type EsxiHost} from '../../platforms/esxi/settings.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {shareOf} from '../../core/backup-folder.js'
 import {
   THIS_MACHINE,
   HOME,
@@ -24,7 +24,7 @@ import {
   type ServiceSettings,
 } from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
-import {shareOf} from '../../core/backup-folder.js'
+import {esxiHostname, type EsxiHost} from '../../platforms/esxi/settings.js'
 import type {ClusterMap} from './cluster-map.js'
 
 /** Finds out which machines and storages a service or a destination depends on. */

@@ -1,10 +1,10 @@
 import {err, ok, type Result} from 'neverthrow'
-import {compact} from '../../../domain/compact.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
-import type {Autopilot} from '../../core/autopilot.js'
+import {isTrusted} from '../../backup/catalog/selection.js'
 import {
   singlePointOfLoss,
   survivorOf,
@@ -12,15 +12,15 @@ import {
   type Placement,
   type Survivor,
 } from '../../backup/catalog/survival.js'
-import {isTrusted} from '../../backup/catalog/selection.js'
-import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {isRecentlyVerified, newestIntact, searchOtherStorages} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
+import {unprintedKeys, unprintedPasswords} from '../kit/printed.js'
 import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
 import {Locations} from './locations.js'
-import {unprintedKeys, unprintedPasswords} from '../kit/printed.js'
 
 /** The predicted outcome for each service after one disaster. */
 export interface Scenario {

@@ -1,8 +1,8 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import {sendRequest} from '../../notifications/channels/post.js'
 import {isPublic} from '../../core/settings/health-check.js'
 import {monitored, serviceInName} from '../../core/settings/monitored.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
+import {sendRequest} from '../../notifications/channels/post.js'
 
 /**
  * Requests the `heartbeat` URL after each round of health checks, so that an external monitor notices when the daemon

@@ -1,13 +1,13 @@
-import type {Autopilot} from '../../core/autopilot.js'
-import {RestoreRuns} from '../../backup/restore.js'
 import {BackupRuns} from '../../backup/backup.js'
 import {CopyRuns} from '../../backup/copy.js'
-import {RestoreTests} from '../../restore/restore-tests/runs.js'
-import {StartRuns, StopRuns} from '../../platforms/power.js'
-import {RollbackRuns} from '../../updates/rollback.js'
-import {UpdateRuns} from '../../updates/update.js'
+import {RestoreRuns} from '../../backup/restore.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {RunKind} from '../../core/state/state.js'
+import {StartRuns, StopRuns} from '../../platforms/power.js'
+import {RestoreTests} from '../../restore/restore-tests/runs.js'
+import {RollbackRuns} from '../../updates/rollback.js'
+import {UpdateRuns} from '../../updates/update.js'
 
 /** Returns the runner of each kind of job, such as backups. */
 export function runsOf(autopilot: Autopilot) {

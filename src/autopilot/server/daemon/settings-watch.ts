@@ -1,15 +1,15 @@
 import {ok, type Result} from 'neverthrow'
+import {outdatedText} from '../../../config/approved-copy.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {approvedDigest} from '../../../config/project-approval.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {outdatedText} from '../../../config/approved-copy.js'
-import {AllGuests} from '../../platforms/proxmox/all-guests.js'
 import {failureText} from '../../core/runs/service-runs.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {AllGuests} from '../../platforms/proxmox/all-guests.js'
 
 const GUESTS_MS = 60_000
 

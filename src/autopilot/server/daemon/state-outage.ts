@@ -1,5 +1,5 @@
-import type {Autopilot} from '../../core/autopilot.js'
 import {stateAlert} from '../../core/alert.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {Outbox} from '../../notifications/outbox.js'
 
 /**

@@ -3,7 +3,6 @@ import type {Context, Hono} from 'hono'
 import type {JSX} from 'hono/jsx/jsx-runtime'
 import type {ContentfulStatusCode} from 'hono/utils/http-status'
 import type {Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'

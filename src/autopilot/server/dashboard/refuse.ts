@@ -1,10 +1,9 @@
 import type {Context} from 'hono'
 import type {ContentfulStatusCode} from 'hono/utils/http-status'
-
 import {exitCodeOf, failureDocument, type Failure} from '../../../domain/failure.js'
-import {withWholeSeconds} from '../../../domain/time/output.js'
 import {joinProse} from '../../../domain/text/advice.js'
 import {jsonOutput} from '../../../domain/text/suggestions.js'
+import {withWholeSeconds} from '../../../domain/time/output.js'
 
 /** Maps the CLI exit code of a failure to an HTTP status. Exit codes that are not listed map to 500. */
 const STATUS: Readonly<Record<number, ContentfulStatusCode>> = {2: 400, 4: 403, 5: 404, 6: 409, 8: 400}

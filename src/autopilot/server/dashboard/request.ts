@@ -1,6 +1,5 @@
 import type {Context, MiddlewareHandler} from 'hono'
 import {bodyLimit} from 'hono/body-limit'
-
 import type {Range} from './data/facts.js'
 
 const MAX_BYTES = 64 * 1024

@@ -3,12 +3,11 @@ import net, {type AddressInfo, type Socket} from 'node:net'
 import {createAdaptorServer} from '@hono/node-server'
 import type {Hono} from 'hono'
 import {ResultAsync} from 'neverthrow'
-
 import type {Certificate} from '../../../domain/access/certificate.js'
 import {failure, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {answerPlainHttp} from './access/plain-http.js'
 import {dashboard} from './app.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import type {Site} from './site.js'
 
 /** The first byte of a TLS connection (RFC 8446, section 5.1). */

@@ -1,9 +1,9 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Advice, Prose} from '../../../domain/text/advice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {LogEntry} from '../daemon/log-entry.js'
 import type {Credentials} from './access/scopes.js'
-import type {Advice, Prose} from '../../../domain/text/advice.js'
 
 /** The callbacks, assets and access settings that the `serve` command passes to the dashboard. */
 export interface Site {

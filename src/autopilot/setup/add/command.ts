@@ -4,8 +4,10 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, joinProse, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
 import type {Secret} from '../../../domain/text/secret.js'
-import type {Autopilot} from '../../core/autopilot.js'
+import {localZone} from '../../../domain/time/zone.js'
+import {AutopilotCommand} from '../../cli/command.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
 import {existingText, loadAutopilot, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
@@ -17,12 +19,10 @@ import {
   withInsertions,
   writeSecret,
 } from '../../config/save.js'
-import type {Fields} from '../../platforms/service-kind.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {AutopilotCommand} from '../../cli/command.js'
-import {localZone} from '../../../domain/time/zone.js'
-import {homelab, joinProse, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
+import type {Fields} from '../../platforms/service-kind.js'
 import {refusalOf} from './questions.js'
 
 export const addFlags = {

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type {Choice} from '../../../cli/terminal/questions.js'
+import {compact} from '../../../domain/compact.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -9,7 +10,6 @@ import {DISK_FOLDER, freeBytes, isFolderResponsive, mountedDisks, mountTable} fr
 import {isWithin} from '../../core/programs/paths.js'
 import {destinationsOf, isInCluster} from '../../core/settings/target.js'
 import {checkWritable, isSameDisk} from './folders.js'
-import {compact} from '../../../domain/compact.js'
 
 const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
 

@@ -1,9 +1,10 @@
 import {createHash} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
-import type {Failure} from '../../../domain/failure.js'
 import type {Grant} from '../../../domain/access/grant.js'
 import {POOL, ROLE, TOKEN, USER} from '../../../domain/entry/access.js'
+import type {Failure} from '../../../domain/failure.js'
+import {homelab} from '../../../domain/text/advice.js'
+import {formatDate} from '../../../domain/time/format.js'
 import {GrantRepository} from '../../../repositories/access/grants.js'
 import {AccessService} from '../../../services/access/tokens.js'
 import {EntryService} from '../../../services/entry/entries.js'
@@ -13,8 +14,6 @@ import {DEPLOYED_USER, isDeployedLogin, RESTORE_POOL, TEST_POOL, tokenOf} from '
 import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
-import {homelab} from '../../../domain/text/advice.js'
-import {formatDate} from '../../../domain/time/format.js'
 
 /** The Proxmox role that the autopilot gets on the root ACL path `/`. */
 const BASE_ROLE = 'HomelabAutopilot'

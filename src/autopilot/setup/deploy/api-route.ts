@@ -1,11 +1,10 @@
 import {X509Certificate} from 'node:crypto'
 import {isIP} from 'node:net'
 import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
-
-import {nodeEndpoint} from '../../../domain/shell/node-endpoint.js'
 import {trustedCas} from '../../../cli/connect.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {nodeEndpoint} from '../../../domain/shell/node-endpoint.js'
 import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'

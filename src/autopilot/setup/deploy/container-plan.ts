@@ -1,10 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {errAsync, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
 import {readContainerCreate} from '../../../cli/create/container.js'
-import type {GuestCreateInput} from '../../../cli/create/read.js'
 import {newGuestText} from '../../../cli/create/preview-text.js'
+import type {GuestCreateInput} from '../../../cli/create/read.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'

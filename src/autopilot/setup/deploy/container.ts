@@ -1,5 +1,4 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
-
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer} from '../../../cli/shell/container-shell.js'
 import {failure, type Failure} from '../../../domain/failure.js'

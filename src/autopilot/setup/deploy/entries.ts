@@ -1,7 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
-
-import type {Failure} from '../../../domain/failure.js'
 import type {EntryKind} from '../../../domain/entry/kind.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {EntryService} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'

@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {containerFlags} from '../../../cli/create/container-options.js'
 import {confirmFlags, dryRunFlag, textFlag, waitFlags} from '../../../cli/flags.js'
 

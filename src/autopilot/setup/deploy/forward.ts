@@ -1,22 +1,21 @@
 import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
 import type {BaseCommand} from '../../../cli/base-command.js'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer, type ContainerRun} from '../../../cli/shell/container-shell.js'
-import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
+import type {DeploymentRecord} from '../../../config/deployments.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
-import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
-import type {DeploymentRecord} from '../../../config/deployments.js'
 
 /** The CLI commands that start the daemon. They are refused if the autopilot already runs in its own container. */
 const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])

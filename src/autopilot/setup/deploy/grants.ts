@@ -1,6 +1,6 @@
+import {compact} from '../../../domain/compact.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import type {AccessNeeds, PrivilegeNeed, Purpose} from './needs.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * The privileges of one user or token, by ACL path. A subpath without its own entry inherits from its parent (see

@@ -1,6 +1,5 @@
 import {randomUUID} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
 import type {Grant} from '../../../domain/access/grant.js'
 import {defined} from '../../../domain/defined.js'
 import {GROUP} from '../../../domain/entry/access.js'

@@ -1,19 +1,19 @@
 import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
-import type {Runtime} from '../../../cli/process/runtime.js'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
+import type {Runtime} from '../../../cli/process/runtime.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
-import type {SshTarget} from '../../../domain/shell/ssh-command.js'
 import type {ContextSettings} from '../../../config/configuration.js'
+import {identityOf} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import type {SshTarget} from '../../../domain/shell/ssh-command.js'
+import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {identityOf} from '../../../config/deployments.js'
 import type {DeployedContainer} from './container.js'
 import {KeyHosts} from './gate/key-hosts.js'
 import {keyLine, parsePublicKey, sourceAddresses} from './gate/key-line.js'
@@ -35,7 +35,6 @@ import {
   type KnownHost,
   type ReachedHost,
 } from './ssh.js'
-import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 
 const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
 const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`

@@ -2,8 +2,6 @@ import {readDisk} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
-import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
-import {RESTORE_POOL, TEST_POOL} from '../../platforms/proxmox/deployed.js'
 import {hostOf, type RemoteHost} from '../../core/programs/program.js'
 import {
   deployAllows,
@@ -12,6 +10,8 @@ import {
   type ServiceSettings,
 } from '../../core/settings/settings.js'
 import {destinationsOf, isInCluster, targetsOf} from '../../core/settings/target.js'
+import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
+import {RESTORE_POOL, TEST_POOL} from '../../platforms/proxmox/deployed.js'
 
 /** The properties of a guest that determine which access the autopilot needs for it. */
 export interface GuestFacts {

@@ -1,22 +1,21 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
-import type {Failure} from '../../../domain/failure.js'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
+import {compact} from '../../../domain/compact.js'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {ReleaseGate} from '../../../services/access/release.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {Readers} from '../../../services/resource/read.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
 import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
-import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
-import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
-import {compact} from '../../../domain/compact.js'
 
 /**
  * The failure kinds of a guest lookup when the guest was deleted, the login cannot see it, or its name is ambiguous.

@@ -1,16 +1,15 @@
 import type {Result} from 'neverthrow'
-
 import {confirm} from '../../../cli/change.js'
+import {forgetDeployment, type DeploymentRecord} from '../../../config/deployments.js'
 import {EXIT_CODES, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {AutopilotCommand} from '../../cli/command.js'
-import {forgetDeployment, type DeploymentRecord} from '../../../config/deployments.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {DeployedAccess} from './access.js'
 import {Deployment, type DeployParts} from './deployment.js'
 import {isGone} from './identity.js'
 import {DeployedKey} from './key.js'
-import type {Prose} from '../../../domain/text/advice.js'
 
 interface Removal {
   readonly name: string

@@ -1,11 +1,10 @@
 import {err, ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../../domain/failure.js'
-import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {PAUSE_FILE} from '../../core/state/pause.js'
 import type {DeployedContainer} from './container.js'

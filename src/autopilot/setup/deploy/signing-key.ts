@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result, type ResultAsync} from 'neverthrow'
-
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'

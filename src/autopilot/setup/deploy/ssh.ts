@@ -1,9 +1,10 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {ProcessEnd} from '../../../cli/process/run.js'
 import type {Ssh} from '../../../cli/shell/ssh.js'
+import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
+import {runOn, type Advice} from '../../../domain/text/advice.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -13,8 +14,6 @@ import {deployAllows, type AutopilotSettings} from '../../core/settings/settings
 import {nodeGrants} from './gate/policy.js'
 import {shortList, wrapped} from './grant-text.js'
 import type {AccessNeeds} from './needs.js'
-import {runOn, type Advice} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 /**

@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'

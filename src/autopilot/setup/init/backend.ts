@@ -1,11 +1,11 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type {BaseCommand} from '../../../cli/base-command.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
+import {isFolderResponsive} from '../../core/backup-folder.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {hasArchives} from '../../platforms/files/backup-folders.js'
-import {isFolderResponsive} from '../../core/backup-folder.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
 
 type Backend = BackupSettings['backend']
 

@@ -1,12 +1,12 @@
 import {okAsync, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {DatabasePlan} from '../../core/settings/database.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
 import {findDatabases} from '../../platforms/databases/detect.js'
 import {planDatabases} from '../../platforms/databases/plan.js'
 import {Shell} from '../../platforms/databases/shell.js'
-import type {Programs} from '../../core/programs/program.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import type {DatabasePlan} from '../../core/settings/database.js'
-import type {ServiceSettings} from '../../core/settings/settings.js'
 
 /**
  * Returns how the databases of a new service would be backed up. `isPaused` is true if a database cannot be dumped, so

@@ -1,4 +1,5 @@
 import type {BaseCommand} from '../../../cli/base-command.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {
   withJobsOnly,
@@ -7,7 +8,6 @@ import {
   type AutopilotInventory,
 } from '../../platforms/proxmox/discovery.js'
 import type {AnswerFlags} from './flags.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
 
 /** Proposes the guests and storages of a new config file. Ends the command if the flags do not fit the cluster. */
 export async function draftGuests(

@@ -1,13 +1,13 @@
 import {ok} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {groupBy} from '../../../domain/group-by.js'
-import {counted} from '../../../domain/text/lines.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
 import {LAST_JOB} from '../../backup/catalog/audited.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
-import {compact} from '../../../domain/compact.js'
+import {needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 
 const namesOf = (services: AutopilotDraft['services']): string => nameList(services.map(({name}) => name))
 const whenText = (schedule: string): string =>

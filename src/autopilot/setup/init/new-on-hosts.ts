@@ -1,7 +1,7 @@
 import {hostedLines} from '../../config/draft.js'
-import type {FoundService} from '../../platforms/host-kind.js'
 import {addressOf} from '../../core/programs/program.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import type {FoundService} from '../../platforms/host-kind.js'
 
 /** Returns a config file entry for each discovered service that the config file does not have yet. */
 export function newOnHosts(

@@ -1,6 +1,6 @@
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {Setup, StartPlan} from './start.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 
 /**
  * Lists the commands that set up what a new config file still lacks, such as alerts or a second copy.

@@ -1,10 +1,10 @@
 import type {Guest} from '../../../domain/guest.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {exceptMatcher} from '../../config/guest-services.js'
 import {storageCapacities, type StorageCapacity} from '../../destinations/estimate/capacity.js'
 import type {ServiceEstimate} from '../../destinations/estimate/storage.js'
-import {exceptMatcher} from '../../config/guest-services.js'
-import type {JobCoverage} from '../../platforms/proxmox/job-coverage.js'
 import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import type {JobCoverage} from '../../platforms/proxmox/job-coverage.js'
 
 /** The facts about the cluster that the setup wizard needs. */
 export interface ClusterFacts {

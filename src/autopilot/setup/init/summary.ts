@@ -1,3 +1,5 @@
+import {compact} from '../../../domain/compact.js'
+import {joinProse, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import {nameList} from '../../core/settings/notification.js'
@@ -5,8 +7,6 @@ import type {AutopilotSettings, BackupSettings} from '../../core/settings/settin
 import {isEncrypted, isInCluster} from '../../core/settings/target.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {jobLines, missedGuestLines, scheduleText} from './jobs.js'
-import {joinProse, type Prose} from '../../../domain/text/advice.js'
-import {compact} from '../../../domain/compact.js'
 
 /** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {

@@ -1,5 +1,4 @@
 import os from 'node:os'
-
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'

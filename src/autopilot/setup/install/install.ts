@@ -1,7 +1,6 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import fs from 'node:fs'
 import path from 'node:path'
-
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Failure} from '../../../domain/failure.js'

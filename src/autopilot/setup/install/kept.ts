@@ -1,8 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
-
-import {compact} from '../../../domain/compact.js'
 import {secretsFolder, stateFolder, type AppEnvironment} from '../../../config/locations.js'
+import {compact} from '../../../domain/compact.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'

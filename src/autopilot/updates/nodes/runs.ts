@@ -1,4 +1,18 @@
 import {err, ok, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
+import {homelab, prose, sentences} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {interruptedSteps} from '../../core/runs/history.js'
+import {Runs, type Notice, type RunOptions, type RunResult} from '../../core/runs/service-runs.js'
+import {ALL_NODES, monitored} from '../../core/settings/monitored.js'
+import type {StepOutcome} from '../../core/settings/run.js'
+import {type Applied, type AvailableUpdate, updatesText} from '../../core/settings/update.js'
+import type {Step} from '../../core/state/state.js'
+import {isInstallable, skippedUpdateWarnings} from '../found.js'
 import {
   nextUpgradeStep,
   type NextUpgradeStep,
@@ -7,20 +21,6 @@ import {
   type UpgradeProgress,
   type UpgradeRules,
 } from './upgrade.js'
-import {ALL_NODES, monitored} from '../../core/settings/monitored.js'
-import type {StepOutcome} from '../../core/settings/run.js'
-import {type Applied, type AvailableUpdate, updatesText} from '../../core/settings/update.js'
-import {defined} from '../../../domain/defined.js'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {ignoreFailure} from '../../../domain/minor-failure.js'
-import {counted} from '../../../domain/text/lines.js'
-import {formatDuration} from '../../../domain/time/duration.js'
-import {homelab, prose, sentences} from '../../../domain/text/advice.js'
-import type {Autopilot} from '../../core/autopilot.js'
-import type {Step} from '../../core/state/state.js'
-import {interruptedSteps} from '../../core/runs/history.js'
-import {Runs, type Notice, type RunOptions, type RunResult} from '../../core/runs/service-runs.js'
-import {isInstallable, skippedUpdateWarnings} from '../found.js'
 
 /** The operations of a node upgrade. Each is safe to repeat after an interruption. */
 export interface UpgradingNodes {

@@ -1,19 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {contentFaults} from '../../../domain/audit/contents.js'
-import {isGuestConsole} from '../../../domain/task/locks.js'
 import {newestGood, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
-import {nodeCommand} from '../../../domain/shell/node-commands.js'
-import {
-  quorumRisk,
-  missingBackupFailure,
-  type ClusterView,
-  type NodeView,
-  type SystemView,
-  type UpgradeRules,
-} from './upgrade.js'
-import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
-import {unreachableSourcesFailure} from '../found.js'
-import {PACKAGES} from '../packages.js'
 import {defined} from '../../../domain/defined.js'
 import {updateFindings} from '../../../domain/doctor/node-rules.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
@@ -22,24 +9,37 @@ import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {blockedText} from '../../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
 import {takesMemory} from '../../../domain/placement/facts.js'
+import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
+import {isGuestConsole} from '../../../domain/task/locks.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {counted, trimmedLines} from '../../../domain/text/lines.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
-import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'
 import {NodeRepository} from '../../../repositories/node/nodes.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
-import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
-import {ProgramInstaller} from '../installer.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import {Service} from '../../../services/service.js'
+import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
+import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
+import {unreachableSourcesFailure} from '../found.js'
+import {ProgramInstaller} from '../installer.js'
+import {PACKAGES} from '../packages.js'
 import type {UpgradingNodes} from './runs.js'
+import {
+  quorumRisk,
+  missingBackupFailure,
+  type ClusterView,
+  type NodeView,
+  type SystemView,
+  type UpgradeRules,
+} from './upgrade.js'
 
 interface NodeUpgradeSettings extends GuestAccess {
   readonly drains: DrainSettings

@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
-import {keepsQuorum, type QuorumDevice} from '../../../domain/cluster/votes.js'
 import type {ClusterMember} from '../../../domain/cluster/resources.js'
+import {keepsQuorum, type QuorumDevice} from '../../../domain/cluster/votes.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'

@@ -1,8 +1,9 @@
 import {Args, Flags} from '@oclif/core'
-
+import {dashboardBaseUrl, isLoopbackUrl} from '../../../autopilot/core/state/daemons.js'
 import {CHANNELS} from '../../../autopilot/notifications/channels/list.js'
 import {ntfy} from '../../../autopilot/notifications/channels/ntfy.js'
 import {trustSettings} from '../../../autopilot/notifications/channels/trust.js'
+import type {Fields} from '../../../autopilot/platforms/service-kind.js'
 import {newTopicUrl, readSecrets, sendTestAlert} from '../../../autopilot/setup/add/alert.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {ntfyServerQuestion, unanswered} from '../../../autopilot/setup/add/questions.js'
@@ -14,8 +15,6 @@ import {
   type Kind,
 } from '../../../autopilot/setup/add/setting-flags.js'
 import {phoneAccessText} from '../../../autopilot/setup/install/install.js'
-import type {Fields} from '../../../autopilot/platforms/service-kind.js'
-import {dashboardBaseUrl, isLoopbackUrl} from '../../../autopilot/core/state/daemons.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'

@@ -1,7 +1,9 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
-
-import {compact} from '../../../domain/compact.js'
+import {databaseLines} from '../../../autopilot/cli/output/databases.js'
+import {hostOf} from '../../../autopilot/core/programs/program.js'
+import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
+import {refusePodman} from '../../../autopilot/platforms/docker/podman.js'
 import type {Addition} from '../../../autopilot/setup/add/command.js'
 import {
   AddServiceCommand,
@@ -11,12 +13,9 @@ import {
   type ServiceFlags,
 } from '../../../autopilot/setup/add/service-command.js'
 import {proposeDatabases} from '../../../autopilot/setup/init/databases.js'
-import {databaseLines} from '../../../autopilot/cli/output/databases.js'
-import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
-import {refusePodman} from '../../../autopilot/platforms/docker/podman.js'
-import {hostOf} from '../../../autopilot/core/programs/program.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Choice, Question} from '../../../cli/terminal/questions.js'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 
 export default class AutopilotAddCompose extends AddServiceCommand {

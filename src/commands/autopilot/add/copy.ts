@@ -1,7 +1,7 @@
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
-
 import {localPath} from '../../../autopilot/core/programs/paths.js'
+import {destinationsOf} from '../../../autopilot/core/settings/target.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
   checkNewAddress,
@@ -15,14 +15,13 @@ import {
 import {checkDestination, prepareDestination} from '../../../autopilot/setup/add/destination-check.js'
 import {copyChoices} from '../../../autopilot/setup/add/disks.js'
 import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
-import {destinationsOf} from '../../../autopilot/core/settings/target.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {defined} from '../../../domain/defined.js'
-import type {Secret} from '../../../domain/text/secret.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import type {Secret} from '../../../domain/text/secret.js'
 
 type CopyFlags = Interfaces.InferredFlags<typeof AutopilotAddCopy.flags>
 

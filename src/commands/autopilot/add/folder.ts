@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {folderQuestion} from '../../../autopilot/setup/add/questions.js'
 import {
   AddServiceCommand,

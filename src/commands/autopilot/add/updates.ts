@@ -1,6 +1,5 @@
 import {Args, Flags} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
-
 import {fileWithService} from '../../../autopilot/config/save.js'
 import {typeLabel, type ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {PACKAGE_MANAGERS} from '../../../autopilot/core/settings/update.js'
@@ -12,8 +11,8 @@ import {textFlag} from '../../../cli/flags.js'
 import type {Choice, Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
-import {counted} from '../../../domain/text/lines.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
 
 const PACKAGE_CHOICES: readonly Choice[] = [
   {value: 'apt', text: 'apt  Debian, Ubuntu'},

@@ -1,10 +1,9 @@
 import {Args} from '@oclif/core'
-
-import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {adoptDestination} from '../../../autopilot/backup/adopt.js'
+import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {PRIMARY} from '../../../autopilot/core/settings/target.js'
-import {counted} from '../../../domain/text/lines.js'
 import {homelab, joinProse, prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
 
 export default class AutopilotBackupAdopt extends AutopilotCommand {
   static override summary = 'Use a new disk or repository for a backup destination.'

@@ -1,9 +1,9 @@
-import {limitHeapGrowth} from '../../../cli/process/heap.js'
-import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
-import {COPIES} from '../../../autopilot/cli/output/runs.js'
 import {CopyRuns} from '../../../autopilot/backup/copy.js'
 import {refreshTargets} from '../../../autopilot/backup/verify.js'
+import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
+import {COPIES} from '../../../autopilot/cli/output/runs.js'
 import {textFlag} from '../../../cli/flags.js'
+import {limitHeapGrowth} from '../../../cli/process/heap.js'
 
 export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'

@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
-import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {backupFlags, chosenBackup, withCopies} from '../../../autopilot/cli/chosen-backup.js'
+import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {listFiles} from '../../../autopilot/platforms/files/restore-part.js'
 import {findPath, withoutChecksum} from '../../../autopilot/restore/browse/listing.js'
 import {listFlags, textFlag} from '../../../cli/flags.js'

@@ -1,9 +1,3 @@
-import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
-import {listFlags} from '../../../cli/flags.js'
-import {asBytes, asTime} from '../../../cli/output/human.js'
-import {defined} from '../../../domain/defined.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
-import {fanOut} from '../../../services/operation/fan-out.js'
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {
   formerAddressHint,
@@ -14,9 +8,15 @@ import {
 } from '../../../autopilot/backup/lookup.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
+import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../../autopilot/core/settings/target.js'
 import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
+import {listFlags} from '../../../cli/flags.js'
+import {asBytes, asTime} from '../../../cli/output/human.js'
 import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
+import {fanOut} from '../../../services/operation/fan-out.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'

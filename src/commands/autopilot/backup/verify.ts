@@ -1,10 +1,9 @@
 import {Flags} from '@oclif/core'
-
-import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
-import {EXIT_CODES} from '../../../domain/failure.js'
 import {verifyTarget} from '../../../autopilot/backup/verify.js'
+import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {textFlag} from '../../../cli/flags.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 
 export default class AutopilotBackupVerify extends AutopilotCommand {

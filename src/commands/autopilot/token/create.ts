@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-
 import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
 import {SCOPES} from '../../../autopilot/server/dashboard/access/scopes.js'
 import {keepExistingFlag} from '../../../cli/flags.js'

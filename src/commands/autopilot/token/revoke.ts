@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
 
 export default class AutopilotTokenRevoke extends CredentialCommand {

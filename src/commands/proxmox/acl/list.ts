@@ -1,6 +1,6 @@
 import {ListCommand} from '../../../cli/list-command.js'
-import {GrantService} from '../../../services/access/grants.js'
 import type {Grant} from '../../../domain/access/grant.js'
+import {GrantService} from '../../../services/access/grants.js'
 
 export default class AclList extends ListCommand<Grant> {
   static override summary = 'List the roles granted to users, groups and API tokens.'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {ListCommand} from '../../../cli/list-command.js'
 import {matchingPaths, type PathRow} from '../../../cli/task/api-paths.js'
 

@@ -1,15 +1,15 @@
 import {Args, Flags} from '@oclif/core'
 import {Result} from 'neverthrow'
 import {auditOutput, auditView, type AuditOutput} from '../../../cli/audit/text.js'
+import {TestFiles} from '../../../cli/backup-test/history.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
-import {TestFiles} from '../../../cli/backup-test/history.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
-import {GuestService} from '../../../services/lookup/guests.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
+import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupAudit extends BaseCommand<AuditOutput> {
   static override summary = 'Check whether your existing backups would bring each guest back.'

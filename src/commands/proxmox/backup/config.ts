@@ -1,6 +1,6 @@
-import {defined} from '../../../domain/defined.js'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {maskSavedConfig, parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {defined} from '../../../domain/defined.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 
 export default class BackupShowConfig extends BackupCommand {

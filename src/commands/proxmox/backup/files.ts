@@ -1,10 +1,10 @@
 import path from 'node:path'
 import {Args} from '@oclif/core'
-import {dictionary} from '../../../domain/dictionary.js'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {downloadedText, planDownload} from '../../../cli/backup/download.js'
 import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
+import {dictionary} from '../../../domain/dictionary.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 
 const KINDS = dictionary<string>({

@@ -6,9 +6,9 @@ import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../c
 import type {Backup} from '../../../domain/backup/backup.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
 export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
   static override summary = 'List backups.'

@@ -1,8 +1,8 @@
 import {Args, Flags} from '@oclif/core'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {readStdin} from '../../../cli/process/read-file.js'
-import {BackupChangeService, type BackupDetails, type ChangedBackup} from '../../../services/backup/change.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
+import {BackupChangeService, type BackupDetails, type ChangedBackup} from '../../../services/backup/change.js'
 
 export default class BackupNotes extends BackupCommand<WithCreatedAt<BackupDetails | ChangedBackup>> {
   static override summary = "Show or edit a backup's notes."

@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
-import {BackupChangeService, type ChangedBackup} from '../../../services/backup/change.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
+import {BackupChangeService, type ChangedBackup} from '../../../services/backup/change.js'
 
 export default class BackupProtect extends BackupCommand<WithCreatedAt<ChangedBackup>> {
   static override summary = 'Protect a backup from pruning and deletion.'

@@ -1,6 +1,9 @@
 import {Args, Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import {backupPlaceFlags, backupPlaces} from '../../../cli/backup/place-flags.js'
+import {prunePreviewText} from '../../../cli/backup/preview-text.js'
+import {BaseCommand} from '../../../cli/base-command.js'
+import {runChanges} from '../../../cli/change.js'
 import {
   confirmFlags,
   dryRunFlag,
@@ -9,20 +12,17 @@ import {
   alwaysWaitFlags,
   warningsFlag,
 } from '../../../cli/flags.js'
-import {prunePreviewText} from '../../../cli/backup/preview-text.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
-import {BaseCommand} from '../../../cli/base-command.js'
-import {runChanges} from '../../../cli/change.js'
+import {keepsAll} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestNoun} from '../../../domain/guest.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
-import {keepsAll} from '../../../domain/backup/retention.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {BackupInventoryService, type Owner} from '../../../services/backup/find.js'
 import {BackupPruneService} from '../../../services/backup/prune.js'
 import {noMatch, GuestService} from '../../../services/lookup/guests.js'
-import {EXIT_CODES} from '../../../domain/failure.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'

@@ -1,6 +1,6 @@
 import {backupArg, BackupCommand, backupFields, backupNodeFlag} from '../../../cli/backup/backup-command.js'
-import {BackupChangeService, type BackupDetails} from '../../../services/backup/change.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
+import {BackupChangeService, type BackupDetails} from '../../../services/backup/change.js'
 
 export default class BackupShow extends BackupCommand<WithCreatedAt<BackupDetails>> {
   static override summary = 'Show the details of a backup.'

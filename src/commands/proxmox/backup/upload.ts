@@ -7,8 +7,8 @@ import {dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {nodePipeOf} from '../../../cli/node/node-shell.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {uploadSource} from '../../../cli/process/upload-source.js'
-import {formatSize} from '../../../domain/text/size.js'
 import {prose} from '../../../domain/text/advice.js'
+import {formatSize} from '../../../domain/text/size.js'
 import {planBackupUpload} from '../../../services/backup/upload.js'
 
 export default class BackupUpload extends BaseCommand {

@@ -1,8 +1,8 @@
 import {countFlag} from '../../../cli/flags.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {asTime} from '../../../cli/output/human.js'
-import {ClusterHealthService} from '../../../services/cluster/health.js'
 import type {ClusterLogEntry} from '../../../domain/cluster/health.js'
+import {ClusterHealthService} from '../../../services/cluster/health.js'
 
 const logFlags = {
   limit: countFlag({default: 50, description: 'Maximum number of log lines to show.', max: 10_000}),

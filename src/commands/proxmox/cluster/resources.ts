@@ -1,8 +1,8 @@
 import {Flags} from '@oclif/core'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {asBytes, asPercent, asUptime} from '../../../cli/output/human.js'
-import {ClusterHealthService} from '../../../services/cluster/health.js'
 import type {ClusterResource} from '../../../domain/cluster/health.js'
+import {ClusterHealthService} from '../../../services/cluster/health.js'
 
 const TYPES = ['lxc', 'node', 'qemu', 'storage'] as const
 

@@ -2,8 +2,8 @@ import {Args, Flags} from '@oclif/core'
 import {runChange} from '../../../cli/change.js'
 import {UndoableCommand} from '../../../cli/entry/undoable-command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
-import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
 import {joinProse, prose} from '../../../domain/text/advice.js'
+import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
 
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'

@@ -1,13 +1,13 @@
 import {Args, Flags} from '@oclif/core'
-import {keepExistingFlag, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
+import {keepExistingFlag, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {jobFlags, jobRequest, scheduleFlag} from '../../../cli/job/flags.js'
 import {jobText} from '../../../cli/job/table.js'
 import type {Question} from '../../../cli/terminal/questions.js'
-import {Inventory} from '../../../services/lookup/inventory.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
 
 /** The same defaults as in the web UI. */
 const DEFAULTS = {mode: 'snapshot', compress: 'zstd', notesTemplate: '{{guestname}}'} as const

@@ -1,5 +1,5 @@
-import {ListCommand} from '../../../cli/list-command.js'
 import {jobColumns} from '../../../cli/job/table.js'
+import {ListCommand} from '../../../cli/list-command.js'
 import {JobLastRunService, type ListedJob} from '../../../services/job/last-run.js'
 
 export default class JobList extends ListCommand<ListedJob> {

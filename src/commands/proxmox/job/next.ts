@@ -1,10 +1,10 @@
 import {Args, Flags} from '@oclif/core'
 import {countFlag} from '../../../cli/flags.js'
 import {scheduleFlag} from '../../../cli/job/flags.js'
-import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
-import {asTime} from '../../../cli/output/human.js'
 import {coverageOf} from '../../../cli/job/table.js'
+import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import type {Column} from '../../../cli/output/columns.js'
+import {asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 import {JobNextService, type PlannedRun} from '../../../services/job/next.js'
 

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
-import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
+import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {jobFlags, jobGuestFlags, jobRequest, scheduleFlag, unsetFlag} from '../../../cli/job/flags.js'
 import {jobText} from '../../../cli/job/table.js'
 import {defined} from '../../../domain/defined.js'

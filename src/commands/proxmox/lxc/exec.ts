@@ -1,5 +1,6 @@
 import {Readable} from 'node:stream'
 import {err} from 'neverthrow'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {runInContainer, describeSshRoute} from '../../../cli/shell/container-shell.js'
 import {
   GuestExecCommand,
@@ -7,7 +8,6 @@ import {
   type ExecFlags,
   containerExecFlags,
 } from '../../../cli/shell/exec-command.js'
-import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {fail} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'

@@ -1,8 +1,8 @@
 import {ListCommand} from '../../../cli/list-command.js'
 import {nodeArgument, nodeOf, type NodeArgument} from '../../../cli/node/argument.js'
 import {asList, asTime} from '../../../cli/output/human.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeCertificate} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 export default class NodeCertificates extends ListCommand<NodeCertificate, unknown, NodeArgument> {
   static override summary = 'List the TLS certificates of a node.'

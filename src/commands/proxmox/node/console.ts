@@ -1,5 +1,5 @@
-import {ConsoleCommand, type ConsoleReport} from '../../../cli/shell/console-command.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
+import {ConsoleCommand, type ConsoleReport} from '../../../cli/shell/console-command.js'
 
 export default class NodeConsole extends ConsoleCommand {
   static override summary = 'Open a shell on a node.'

@@ -1,14 +1,13 @@
 import {Flags} from '@oclif/core'
-
-import {readDrainPlan, writeDrainPlan} from '../../../cli/node/drain-plan-file.js'
+import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
+import {readDrainPlan, writeDrainPlan} from '../../../cli/node/drain-plan-file.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
-import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {guestLabel} from '../../../domain/guest.js'
+import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {DrainService, type Drained} from '../../../services/migration/drain.js'
-import {runChange} from '../../../cli/change.js'
 
 export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'

@@ -1,8 +1,8 @@
 import {allContextsFlag} from '../../../cli/flags.js'
 import {ListCommand} from '../../../cli/list-command.js'
 import {asBytes, asPercent, asUptime} from '../../../cli/output/human.js'
-import {ClusterService} from '../../../services/cluster/status.js'
 import type {ClusterNode} from '../../../domain/node/node.js'
+import {ClusterService} from '../../../services/cluster/status.js'
 
 export default class NodeList extends ListCommand<ClusterNode> {
   static override summary = 'List nodes and their resource usage.'

@@ -1,3 +1,4 @@
+import {runChange} from '../../../cli/change.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
@@ -5,7 +6,6 @@ import {EXIT_CODES, failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {ReturnService, type NodeReturnPlan, type Returned} from '../../../services/migration/return.js'
-import {runChange} from '../../../cli/change.js'
 
 export default class NodeReturn extends NodeMoveCommand {
   static override summary = 'Move guests back to a drained node.'

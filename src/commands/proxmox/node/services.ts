@@ -1,8 +1,8 @@
 import {Flags} from '@oclif/core'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {nodeArgument, nodeOf, type NodeArgument} from '../../../cli/node/argument.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeService} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 const serviceFlags = {
   down: Flags.boolean({description: 'Show only system services that are enabled but not running.'}),

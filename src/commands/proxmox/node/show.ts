@@ -1,8 +1,8 @@
 import {BaseCommand} from '../../../cli/base-command.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {asBytes, asPercent, asUptime} from '../../../cli/output/human.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeDetails} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 const asList = (value: unknown): string => (value as readonly number[]).join(' ')
 

@@ -1,7 +1,7 @@
 import {BaseCommand} from '../../../cli/base-command.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {Subscription} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 export default class NodeSubscription extends BaseCommand<Subscription> {
   static override summary = 'Show the subscription status of a node.'

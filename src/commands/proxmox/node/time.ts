@@ -1,7 +1,7 @@
 import {BaseCommand} from '../../../cli/base-command.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeTime} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 export default class NodeTimeCommand extends BaseCommand<NodeTime> {
   static override summary = 'Show the time, time zone and clock offset of a node.'

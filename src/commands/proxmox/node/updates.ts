@@ -2,8 +2,8 @@ import {Flags} from '@oclif/core'
 import {alwaysWaitFlags} from '../../../cli/flags.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {nodeArgument, nodeOf, type NodeArgument} from '../../../cli/node/argument.js'
-import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeUpdate} from '../../../domain/node/info.js'
+import {NodeInfoService} from '../../../services/node/info.js'
 
 const updateFlags = {
   refresh: Flags.boolean({description: "Refresh the node's package lists first."}),

@@ -2,8 +2,8 @@ import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {dryRunFlag} from '../../../cli/flags.js'
-import {EVENTS, NotificationService} from '../../../services/entry/notifications.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {EVENTS, NotificationService} from '../../../services/entry/notifications.js'
 
 type Event = keyof typeof EVENTS
 

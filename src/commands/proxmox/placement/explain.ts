@@ -1,13 +1,13 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
+import {previewGuestFile} from '../../../cli/create/plan-description.js'
+import {textFlag} from '../../../cli/flags.js'
 import {placementTable} from '../../../cli/node/placement-table.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {placementFlags, policyOf, type PlacementFlags} from '../../../cli/placement-flags.js'
-import {previewGuestFile} from '../../../cli/create/plan-description.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {PlacementService, type GuestPlacement} from '../../../services/placement/explain.js'
 import type {PlacementReport} from '../../../services/create/placement.js'
-import {textFlag} from '../../../cli/flags.js'
+import {PlacementService, type GuestPlacement} from '../../../services/placement/explain.js'
 
 type SpecPlacement = PlacementReport & {readonly name: string}
 type Outcome = GuestPlacement | readonly SpecPlacement[]

@@ -14,8 +14,8 @@ import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {DEFAULT_NAME_PATTERN} from '../../../domain/snapshot/snapshot.js'
-import {SnapshotCreateService, type SnapshotPreview, type CreatedSnapshot} from '../../../services/snapshot/create.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {SnapshotCreateService, type SnapshotPreview, type CreatedSnapshot} from '../../../services/snapshot/create.js'
 
 type SnapshotCreateOutput = SnapshotOutput<SnapshotPreview, CreatedSnapshot>
 

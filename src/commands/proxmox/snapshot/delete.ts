@@ -4,9 +4,9 @@ import {ifExistsFlag, nativeFlag} from '../../../cli/flags.js'
 import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
 
 type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
 

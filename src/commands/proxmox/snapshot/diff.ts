@@ -1,11 +1,11 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
-import {guestLabel} from '../../../domain/guest.js'
 import {configDifferences, differenceLines, type ConfigValue} from '../../../domain/guest-config/config.js'
+import {guestLabel} from '../../../domain/guest.js'
 import {CURRENT} from '../../../domain/snapshot/snapshot.js'
-import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 
 interface SnapshotDiffOutput {
   readonly vmid: number

@@ -8,9 +8,9 @@ import {changeSnapshots, type SnapshotOutput} from '../../../cli/snapshot/change
 import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {keepsAll} from '../../../domain/backup/retention.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import type {PruneDecision, PruneRequest} from '../../../domain/snapshot/pruning.js'
-import {keepsAll} from '../../../domain/backup/retention.js'
 import {isTimeZone, localZone} from '../../../domain/time/zone.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
 

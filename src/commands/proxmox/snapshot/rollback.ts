@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
-import {nativeFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
+import {nativeFlag} from '../../../cli/flags.js'
 import {confirmByName, guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
 import {asTime} from '../../../cli/output/human.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'

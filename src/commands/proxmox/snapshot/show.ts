@@ -1,11 +1,11 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {snapshotRow, type SnapshotRow} from '../../../cli/snapshot/table.js'
 import {asTime} from '../../../cli/output/human.js'
-import {guestLabel} from '../../../domain/guest.js'
+import {snapshotRow, type SnapshotRow} from '../../../cli/snapshot/table.js'
 import {plainValue, type ConfigValues} from '../../../domain/guest-config/config.js'
-import {SnapshotService} from '../../../services/snapshot/snapshots.js'
+import {guestLabel} from '../../../domain/guest.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 
 interface SnapshotShowOutput extends SnapshotRow {
   /** Names of the snapshots that are based on this one. */

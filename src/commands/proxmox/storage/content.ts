@@ -8,8 +8,8 @@ import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {vmidIn} from '../../../domain/guest.js'
 import {CONTENT_TYPES} from '../../../domain/storage/types.js'
-import {StorageService, type VolumeRow} from '../../../services/storage/storages.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {StorageService, type VolumeRow} from '../../../services/storage/storages.js'
 
 export default class StorageContent extends BaseCommand<VolumeRow[]> {
   static override summary = 'List the contents of a storage.'

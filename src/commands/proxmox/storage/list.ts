@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {allContextsFlag} from '../../../cli/flags.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {nodeStorageColumns, storageColumns} from '../../../cli/storage/table.js'

@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../../cli/base-command.js'
 import {parallelFlags} from '../../../cli/flags.js'
 import {storageText} from '../../../cli/storage/table.js'

@@ -3,9 +3,9 @@ import {choicesFlag, countFlag, momentFlag, textFlag, textsFlag} from '../../../
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {taskColumns} from '../../../cli/task/table.js'
 import {defined} from '../../../domain/defined.js'
-import {momentAt} from '../../../domain/time/moment.js'
 import type {DescribedTask} from '../../../domain/task/describe.js'
 import {TASK_STATES, type TaskState} from '../../../domain/task/task.js'
+import {momentAt} from '../../../domain/time/moment.js'
 import {TaskListService} from '../../../services/task/list.js'
 
 const taskListFlags = {

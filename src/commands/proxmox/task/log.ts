@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
-import {TaskCommand} from '../../../cli/task/task-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {EXIT_CODES, type FailureKind} from '../../../domain/failure.js'
 import type {TaskOutcome} from '../../../domain/task/task.js'
 import {homelab, prose} from '../../../domain/text/advice.js'

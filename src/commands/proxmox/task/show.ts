@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
-import {TaskCommand} from '../../../cli/task/task-command.js'
 import {taskColumns} from '../../../cli/task/table.js'
-import {TaskService} from '../../../services/task/tasks.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import type {TaskSummary} from '../../../domain/task/task.js'
+import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskShow extends TaskCommand<TaskSummary> {
   static override summary = "Show a task's status."

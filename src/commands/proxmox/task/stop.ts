@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
-import {TaskCommand} from '../../../cli/task/task-command.js'
 import {runChanges} from '../../../cli/change.js'
 import {dryRunFlag, waitFlags} from '../../../cli/flags.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskStop extends TaskCommand {

@@ -1,13 +1,13 @@
 import {Args, Flags} from '@oclif/core'
-import {TaskCommand} from '../../../cli/task/task-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
-import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 import {exitCodeOfResults, failedText, showResults, type Results} from '../../../cli/output/results.js'
+import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
+import {TaskCommand} from '../../../cli/task/task-command.js'
 import type {TaskReport} from '../../../domain/task/task.js'
 import {joinProse} from '../../../domain/text/advice.js'
 import {fanOut, successfulValues, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
-import type {FlagValues} from '../../../cli/list-command.js'
 
 type TaskWaitOutput = Results<TaskReport> | TaskReport
 type WaitFlags = FlagValues<typeof TaskWait.flags>

@@ -1,9 +1,9 @@
 import {Args} from '@oclif/core'
 import {ok} from 'neverthrow'
+import {textFlag} from '../../../cli/flags.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {readOciReference} from '../../../domain/file/oci-reference.js'
 import {TemplateCatalogService, type AvailableTemplate} from '../../../services/file/appliances.js'
-import {textFlag} from '../../../cli/flags.js'
 
 const availableFlags = {
   node: textFlag('Node to query. Default: any online node.', 'NAME'),

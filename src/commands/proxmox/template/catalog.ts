@@ -1,6 +1,6 @@
-import {imageRow, knownImages, type ImageRow} from '../../../cli/template/known-images.js'
 import {ListCommand} from '../../../cli/list-command.js'
 import type {Column} from '../../../cli/output/columns.js'
+import {imageRow, knownImages, type ImageRow} from '../../../cli/template/known-images.js'
 
 export default class TemplateCatalog extends ListCommand<ImageRow> {
   static override summary = 'List the cloud images that you can build VM templates from.'

@@ -1,8 +1,8 @@
 import {nodeFilterFlag, selectorFlag} from '../../../cli/flags.js'
 import {guestColumns} from '../../../cli/guest/list-command.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
-import {ClusterService} from '../../../services/cluster/status.js'
 import type {Guest} from '../../../domain/guest.js'
+import {ClusterService} from '../../../services/cluster/status.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
 const listFlags = {...selectorFlag, ...nodeFilterFlag}

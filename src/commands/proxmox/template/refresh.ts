@@ -1,13 +1,13 @@
 import {Args, Flags} from '@oclif/core'
+import {runChanges} from '../../../cli/change.js'
 import {alwaysWaitFlags, dryRunFlag, durationFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
 import {imageFileFlags, readTemplateBoot, templateBootFlags} from '../../../cli/template/build-flags.js'
+import {localBuilder} from '../../../cli/template/builder.js'
 import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {refreshedText, refreshPreviewText} from '../../../cli/template/refreshed-text.js'
 import {defined} from '../../../domain/defined.js'
 import {TemplateRefreshService} from '../../../services/template/refresh.js'
-import {runChanges} from '../../../cli/change.js'
-import {localBuilder} from '../../../cli/template/builder.js'
 
 export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'

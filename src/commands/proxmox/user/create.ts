@@ -1,15 +1,15 @@
 import {accessPath} from '../../../cli/access/grant-command.js'
 import {askPasswordFor} from '../../../cli/access/new-user.js'
 import {runChange, type ChangeFlags} from '../../../cli/change.js'
-import {textFlag} from '../../../cli/flags.js'
 import {createOf, type EntryTarget} from '../../../cli/entry/commands.js'
+import {textFlag} from '../../../cli/flags.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 import type {Grant} from '../../../domain/access/grant.js'
 import {USER} from '../../../domain/entry/access.js'
 import {GrantService} from '../../../services/access/grants.js'
 import {EntryService, type EntryChange} from '../../../services/entry/entries.js'
-import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import type {FlagValues} from '../../../cli/list-command.js'
+import type {ApplyOptions} from '../../../services/operation/plan.js'
 
 const Create = createOf(USER)
 

@@ -1,8 +1,8 @@
 import {durationFlag} from '../../../cli/flags.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP} from '../../../cli/shell/exec-command.js'
 import type {Guest} from '../../../domain/guest.js'
 import {MAX_INPUT_BYTES, AgentService} from '../../../services/shell/agent.js'
-import type {FlagValues} from '../../../cli/list-command.js'
 
 const vmExecFlags = {
   ...execFlags,

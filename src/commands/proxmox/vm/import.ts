@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange, confirm} from '../../../cli/change.js'
 import {createdText, existingPreviewText} from '../../../cli/create/created-text.js'
@@ -9,6 +8,8 @@ import {remoteOva} from '../../../cli/import/ova.js'
 import {importedText, importPlanText, transferPlanText} from '../../../cli/import/text.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
+import {listingWarning} from '../../../domain/cluster/stalled.js'
+import {withRepeatHint} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
 import {
   parseNetChoices,
@@ -23,8 +24,6 @@ import {ExistingGuests} from '../../../services/create/existing.js'
 import {VmImportService, type VmImportRequest} from '../../../services/import/import.js'
 import {ImportSourceService} from '../../../services/import/sources.js'
 import {OvaTransferService, type RemoteOva, type TransferPlan} from '../../../services/import/transfer.js'
-import {listingWarning} from '../../../domain/cluster/stalled.js'
-import {withRepeatHint} from '../../../domain/create/unfinished.js'
 
 const QUESTION = 'Import this VM?'
 /** The prompts are loaded only on a terminal. */

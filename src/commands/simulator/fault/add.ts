@@ -1,9 +1,8 @@
 import {Args, Flags} from '@oclif/core'
-
 import {countFlag, durationFlag, diskSizeFlag} from '../../../cli/flags.js'
 import {SimulatorCommand, simulatorFlags} from '../../../cli/simulator/simulator-command.js'
-import {describeFault, type FaultRow, faultRow} from '../../../simulator/faults/fault-row.js'
 import {FAULT_KINDS, faultSpec} from '../../../simulator/faults/fault-options.js'
+import {describeFault, type FaultRow, faultRow} from '../../../simulator/faults/fault-row.js'
 import {BACKUP_DAMAGES} from '../../../simulator/faults/fault.js'
 import {faultsOfInstance} from '../../../simulator/instance/instance.js'
 

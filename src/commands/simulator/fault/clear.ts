@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {confirmFlags} from '../../../cli/flags.js'
 import {SimulatorCommand, simulatorFlags} from '../../../cli/simulator/simulator-command.js'
 import {type FaultRow, faultRow} from '../../../simulator/faults/fault-row.js'

@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-
 import {described, optional} from '../../described.js'
 import type {Dictionary} from '../../dictionary.js'
 import {ALIAS, FIREWALL_OPTIONS, IP_SET_MEMBER, RULE} from '../../entry/network.js'

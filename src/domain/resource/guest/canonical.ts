@@ -1,7 +1,7 @@
 import {withoutOrigin} from '../../guest-config/origin.js'
 import type {GuestType} from '../../guest.js'
-import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {maskVariableLines} from '../../text/mask.js'
+import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {isOn} from '../fields.js'
 import {splitList, type Value} from '../settings.js'
 import {canonicalSshKeys} from './cloud-init.js'

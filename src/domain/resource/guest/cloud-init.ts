@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-
 import {defined} from '../../defined.js'
 import {dictionary} from '../../dictionary.js'
 import {cloudInitValues, decodeSshKeys, encodeSshKeys, type CloudInitSpec} from '../../guest-config/cloud-init.js'

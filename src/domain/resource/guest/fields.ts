@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-
 import type {Dictionary} from '../../dictionary.js'
 import {variableNames} from '../../guest-config/variables.js'
 import type {GuestType} from '../../guest.js'

@@ -1,4 +1,5 @@
 import {isDiskKey} from '../../guest-config/keys.js'
+import {isGenerated} from '../../guest-config/server-keys.js'
 import {vmidIn, type GuestType} from '../../guest.js'
 import {isOn} from '../fields.js'
 import type {Mistake} from '../format.js'
@@ -7,7 +8,6 @@ import {cloudInitMistakes} from './cloud-init.js'
 import {isSlot, parseDisk} from './disks.js'
 import {isNetKey} from './nets.js'
 import {bytesOf} from './values.js'
-import {isGenerated} from '../../guest-config/server-keys.js'
 
 /** Parameters that control a request, and aliases that would bypass the rules for disks. */
 const NOT_SETTINGS =

@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-
 import {proxmoxSize} from '../../device/disks.js'
 import {parseSize, type SizeUnit} from '../../text/size.js'
 import {MIB} from '../../units.js'

@@ -1,10 +1,10 @@
 import {dictionary} from '../../dictionary.js'
 import {droppedKeys} from '../../entry/interface-losses.js'
 import {failure, type Failure} from '../../failure.js'
+import {homelab, prose, type Prose} from '../../text/advice.js'
 import type {Change} from '../resource.js'
 import {splitList, type Settings} from '../settings.js'
 import {impliedByName, interfaceName, PORT_KEYS} from './interface-order.js'
-import {homelab, prose, type Prose} from '../../text/advice.js'
 
 interface Objection {
   readonly failure: Failure

@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../../domain/defined.js'
 import {RULE} from '../../../domain/entry/network.js'
 import {failure, type Failure} from '../../../domain/failure.js'

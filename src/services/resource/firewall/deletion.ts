@@ -1,5 +1,4 @@
 import {ok, type ResultAsync} from 'neverthrow'
-
 import type {Place} from '../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {CLUSTER} from '../../../domain/resource/firewall/format.js'

@@ -1,5 +1,4 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
-
 import {CLUSTER, FIREWALL_FORMAT} from '../../../domain/resource/firewall/format.js'
 import {canonicalItem, splitKey} from '../../../domain/resource/firewall/items.js'
 import type {Change} from '../../../domain/resource/resource.js'

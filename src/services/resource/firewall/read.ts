@@ -1,5 +1,4 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-
 import {dictionary} from '../../../domain/dictionary.js'
 import {fillPath, type Place, type Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'

@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {fillPath} from '../../../domain/entry/kind.js'
 import {VNET} from '../../../domain/entry/network.js'
 import {failure, type Failure} from '../../../domain/failure.js'

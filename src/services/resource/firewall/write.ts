@@ -1,5 +1,4 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import {fillPath, type Parameters} from '../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {rowFrom, ruleText, splitKey} from '../../../domain/resource/firewall/items.js'

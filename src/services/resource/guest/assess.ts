@@ -1,9 +1,10 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../../domain/compact.js'
 import {nameWarnings} from '../../../domain/create/names.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
 import {isCloudInitKey} from '../../../domain/guest-config/keys.js'
+import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {
   diskChange,
   diskRefusal,
@@ -13,12 +14,11 @@ import {
 } from '../../../domain/resource/guest/disk-changes.js'
 import {hasFixedSize, isSlot} from '../../../domain/resource/guest/disks.js'
 import {isNetKey, parseNet} from '../../../domain/resource/guest/nets.js'
-import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
-import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {homelab, prose, runOn} from '../../../domain/text/advice.js'
+import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {fileRefusal} from '../../guest-config/as-root.js'
@@ -30,7 +30,6 @@ import type {Assessment, PlanContext, Refusal} from '../kind.js'
 import {guestIndex, requireGuest} from './lookup.js'
 import {guestPath, readState} from './read.js'
 import {configKeys, valueToSend} from './update.js'
-import {compact} from '../../../domain/compact.js'
 
 /** Storages whose volumes can only be raw. */
 const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/

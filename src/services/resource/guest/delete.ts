@@ -1,5 +1,4 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {Backup} from '../../../domain/backup/backup.js'
 import {excludedDisks} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
@@ -9,8 +8,8 @@ import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/fai
 import {topicOf, type Guest} from '../../../domain/guest.js'
 import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
-import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'

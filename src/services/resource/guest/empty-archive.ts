@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {ByteSource} from '../../../domain/text/bytes.js'
 import type {Pve} from '../../../repositories/pve.js'

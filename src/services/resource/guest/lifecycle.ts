@@ -1,5 +1,4 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import {adoptsVolume} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'

@@ -1,5 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
@@ -7,7 +7,6 @@ import {ambiguousGuest} from '../../../domain/guest/ambiguous.js'
 import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
-import {compact} from '../../../domain/compact.js'
 
 interface GuestIndex {
   /** All guests that the login may see. */

@@ -1,5 +1,4 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import type {Change} from '../../../domain/resource/resource.js'

@@ -1,21 +1,20 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isSecretKey} from '../../../domain/guest-config/keys.js'
 import {withoutOrigin} from '../../../domain/guest-config/origin.js'
+import {isGenerated} from '../../../domain/guest-config/server-keys.js'
 import {guestLabel, topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
 import {byName} from '../../../domain/resource/format.js'
 import {normalized} from '../../../domain/resource/guest/canonical.js'
 import type {GuestState} from '../../../domain/resource/guest/disk-changes.js'
-import {isGenerated} from '../../../domain/guest-config/server-keys.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Desired, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'
+import {maskVariableLines} from '../../../domain/text/mask.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Comparer, Listing} from '../kind.js'
-import {maskVariableLines} from '../../../domain/text/mask.js'
 import {findGuest, guestIndex} from './lookup.js'
 
 export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`

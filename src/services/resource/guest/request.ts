@@ -1,5 +1,4 @@
 import {ok, Result} from 'neverthrow'
-
 import {creationOn, type CreationDefaults} from '../../../domain/create/defaults.js'
 import {DEFAULT_DISK_BYTES} from '../../../domain/create/new-container.js'
 import {defined} from '../../../domain/defined.js'

@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import type {Failure} from '../../../domain/failure.js'
 import {pollDelay} from '../../../domain/task/task.js'
 import {until} from '../../../domain/time/until.js'

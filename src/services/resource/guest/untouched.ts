@@ -1,5 +1,5 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
-
+import {NAMED} from '../../../domain/cluster/stalled.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {storageOf} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
@@ -10,7 +10,6 @@ import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {Inventory} from '../../lookup/inventory.js'
-import {NAMED} from '../../../domain/cluster/stalled.js'
 
 type Config = Readonly<Record<string, unknown>>
 

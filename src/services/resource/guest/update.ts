@@ -1,5 +1,4 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../../domain/defined.js'
 import {defaultDiskFormat, withDiskFormats} from '../../../domain/device/disk-format.js'
 import {proxmoxSize} from '../../../domain/device/disks.js'
@@ -15,11 +14,11 @@ import {Secret} from '../../../domain/text/secret.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import {ConfigRepository} from '../../../repositories/guest/config.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
+import {PoolGuard, type WrittenVolume} from '../../storage/pool-guard.js'
 import {TemplateService} from '../../template/convert.js'
 import type {Comparer, WriteContext} from '../kind.js'
 import {requireGuest} from './lookup.js'
 import {guestComparer, readState} from './read.js'
-import {PoolGuard, type WrittenVolume} from '../../storage/pool-guard.js'
 
 type Context = Pick<WriteContext, 'reader' | 'undoOf' | 'wait'>
 

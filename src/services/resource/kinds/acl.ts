@@ -1,8 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-
-import {described, optional} from '../../../domain/described.js'
 import type {Grant, SubjectType} from '../../../domain/access/grant.js'
+import {described, optional} from '../../../domain/described.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
 import {FLAG, isOn, itemsOf, textWhere, type Field} from '../../../domain/resource/fields.js'

@@ -1,5 +1,4 @@
 import {ok, ResultAsync} from 'neverthrow'
-
 import {defined} from '../../../domain/defined.js'
 import type {Values} from '../../../domain/entry/kind.js'
 import {failure, type Failure} from '../../../domain/failure.js'

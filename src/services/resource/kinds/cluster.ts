@@ -1,5 +1,4 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
-
 import type {Dictionary} from '../../../domain/dictionary.js'
 import {DIRECTORY_MAPPING, METRIC_SERVER, PCI_MAPPING, USB_MAPPING} from '../../../domain/entry/cluster.js'
 import type {EntryKind, Values} from '../../../domain/entry/kind.js'

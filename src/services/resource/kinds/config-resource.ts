@@ -1,5 +1,4 @@
 import {okAsync, ResultAsync} from 'neverthrow'
-
 import {dictionary, type Dictionary} from '../../../domain/dictionary.js'
 import {resetsOf, type EntryKind, type Parameters, type Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'

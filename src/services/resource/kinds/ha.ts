@@ -1,5 +1,4 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {EntryKind} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
 import {readNodePriorities} from '../../../domain/placement/ha-rules.js'

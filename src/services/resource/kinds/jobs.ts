@@ -1,5 +1,4 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-
 import {REPLICATION} from '../../../domain/entry/cluster.js'
 import type {EntryKind, Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'

@@ -1,11 +1,11 @@
 import {NOTIFICATION_MATCHER, NOTIFICATION_TARGET} from '../../../domain/entry/cluster.js'
 import type {Values} from '../../../domain/entry/kind.js'
+import {compactExpression} from '../../../domain/job/matcher-expression.js'
 import {base64, hideInHeader, hideInUrl, MASK} from '../../../domain/resource/masks.js'
 import type {Value} from '../../../domain/resource/settings.js'
 import type {ResourceKind} from '../kind.js'
 import {named, plannedFor, refuse, refuseDeletion, refuseIfUsed, stillUses} from './checks.js'
 import {ConfigResource, listOnly} from './config-resource.js'
-import {compactExpression} from '../../../domain/job/matcher-expression.js'
 
 /** Deleting a built-in target or matcher only resets it. */
 const isBuiltIn = ({origin}: Values): boolean => origin === 'builtin' || origin === 'modified-builtin'

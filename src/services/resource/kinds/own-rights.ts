@@ -1,5 +1,4 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {Grant} from '../../../domain/access/grant.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Change} from '../../../domain/resource/resource.js'

@@ -1,5 +1,4 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import {POOL} from '../../../domain/entry/access.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Change, Resource} from '../../../domain/resource/resource.js'

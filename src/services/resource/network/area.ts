@@ -1,6 +1,5 @@
 import {createHash} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-
 import type {Pending} from '../../../domain/entry/kind.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Step} from '../../../domain/resource/network/interface-order.js'

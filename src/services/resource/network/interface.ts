@@ -1,5 +1,5 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-
+import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Parameters, Place, Values} from '../../../domain/entry/kind.js'
 import {INTERFACE} from '../../../domain/entry/network.js'
@@ -24,7 +24,6 @@ import type {Assessment, Comparer, PlanContext, ResourceKind, Stage} from '../ki
 import {assessReload, unfinishedIn, type Area, type StagedItem} from './area.js'
 import {isMember, listNodes, missingNode} from './node.js'
 import {stageOf} from './stage.js'
-import {compact} from '../../../domain/compact.js'
 
 const KIND = 'interface'
 const UPDATE = 'PUT /nodes/{node}/network/{iface}'

@@ -1,5 +1,4 @@
 import {err, ok, okAsync, ResultAsync} from 'neverthrow'
-
 import {dictionary} from '../../../domain/dictionary.js'
 import {fillPath, type EntryKind, type Parameters, type Place, type Values} from '../../../domain/entry/kind.js'
 import {SUBNET, VNET, ZONE} from '../../../domain/entry/network.js'

@@ -1,5 +1,4 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Step} from '../../../domain/resource/network/interface-order.js'

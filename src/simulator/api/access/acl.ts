@@ -2,10 +2,9 @@ import {splitAuthuser} from '../../access/privileges.js'
 import {rolePrivileges} from '../../access/roles.js'
 import {underLock} from '../../config/sections.js'
 import {normalizeAclPath} from '../../front-door/permissions.js'
-import {aclKey, type AclRecord} from '../../kernel/state.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
+import {aclKey, type AclRecord} from '../../kernel/state.js'
 
 /** A segment of a path that contains the name of an object. */
 const NAME = String.raw`[A-Za-z0-9.\-_]+`

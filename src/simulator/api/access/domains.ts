@@ -1,8 +1,7 @@
 import {REALM_TYPES} from '../../access/realm-types.js'
 import {assertDigest, digestOf, sectionValues, underLock} from '../../config/sections.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
 import type {DomainRecord, PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

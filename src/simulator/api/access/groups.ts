@@ -1,8 +1,7 @@
 import {removeAcl, savedText} from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
-import {die} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 import type {GroupRecord} from '../../kernel/state.js'
 
 export const accessGroupsRoutes: Routes = {

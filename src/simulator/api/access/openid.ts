@@ -1,9 +1,8 @@
 import {userRefusal} from '../../access/authenticate.js'
 import {splitAuthuser} from '../../access/privileges.js'
 import {isConsoleTicket} from '../../console/ticket.js'
-import {die, PveError} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {die, PveError} from '../../kernel/pve-error.js'
 
 /** No identity provider is simulated. Requests that need one fail as if it were unreachable. */
 export const accessOpenidRoutes: Routes = {

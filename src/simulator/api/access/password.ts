@@ -1,9 +1,8 @@
 import {reauthenticate} from '../../access/reauthenticate.js'
 import {hashPassword} from '../../access/secrets.js'
 import {checkPasswordChange, splitUserid} from '../../access/users.js'
-import {permissionError} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {permissionError} from '../../kernel/pve-error.js'
 
 export const accessPasswordRoutes: Routes = {
   'GET /access': () =>

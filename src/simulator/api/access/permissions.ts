@@ -1,7 +1,6 @@
 import {splitAuthuser} from '../../access/privileges.js'
-
-import type {Json} from '../../kernel/pve-error.js'
 import type {Call, Routes} from '../../kernel/call.js'
+import type {Json} from '../../kernel/pve-error.js'
 import type {World} from '../../kernel/world.js'
 
 /** Paths that every reply contains, in addition to those of ACL entries and pool members. */

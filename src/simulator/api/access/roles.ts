@@ -1,9 +1,8 @@
 import {rolePrivileges} from '../../access/roles.js'
 import {removeAcl} from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
 
 export const accessRolesRoutes: Routes = {
   'GET /access/roles'({world}) {

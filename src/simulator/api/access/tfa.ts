@@ -1,12 +1,10 @@
 import {randomBytes, randomUUID} from 'node:crypto'
-
 import {reauthenticate} from '../../access/reauthenticate.js'
 import {sha256, totpMatches} from '../../access/secrets.js'
-import {die, PveError, type Json} from '../../kernel/pve-error.js'
-import {usersInSight} from './users.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, PveError, type Json} from '../../kernel/pve-error.js'
 import type {TfaEntry} from '../../kernel/state.js'
+import {usersInSight} from './users.js'
 
 const RECOVERY_KEYS = 10
 const ALGORITHMS = ['sha1', 'sha256', 'sha512'] as const

@@ -2,9 +2,8 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {userRefusal} from '../../access/authenticate.js'
 import {passwordMatches, sameText, sha256, totpMatches} from '../../access/secrets.js'
 import {isHalfTicket, makeCsrfToken, makeHalfTicket, makeTicket, ticketUser} from '../../access/tickets.js'
-import {PveError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {PveError, type Json} from '../../kernel/pve-error.js'
 import type {TfaEntry} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

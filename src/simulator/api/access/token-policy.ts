@@ -1,8 +1,7 @@
-import {die} from '../../kernel/pve-error.js'
-import {tokenPolicy} from '../cluster/options.js'
-
 import type {Call} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 import type {TokenRecord} from '../../kernel/state.js'
+import {tokenPolicy} from '../cluster/options.js'
 
 type Limits = Pick<TokenRecord, 'expire' | 'privsep'>
 

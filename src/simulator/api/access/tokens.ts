@@ -1,13 +1,11 @@
 import {randomUUID} from 'node:crypto'
-
 import {sha256} from '../../access/secrets.js'
 import {existingUser, removeAcl, savedText} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
-import {checkTokenPolicy, defaultExpiry} from './token-policy.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import type {TokenRecord} from '../../kernel/state.js'
+import {checkTokenPolicy, defaultExpiry} from './token-policy.js'
 
 const LOCK = 'file-user_cfg'
 

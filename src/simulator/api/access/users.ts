@@ -10,9 +10,8 @@ import {
   splitUserid,
 } from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
-import {die, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, type Json} from '../../kernel/pve-error.js'
 import type {UserRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

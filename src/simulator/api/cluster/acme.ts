@@ -1,7 +1,6 @@
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
-import {die, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, type Json} from '../../kernel/pve-error.js'
 
 const DIRECTORIES = [
   {name: "Let's Encrypt V2", url: 'https://acme-v02.api.letsencrypt.org/directory'},

@@ -1,5 +1,4 @@
 import {randomUUID} from 'node:crypto'
-
 import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
 import {zonedNextRun} from '../../../domain/time/zoned-run.js'
 import {guestVolumes} from '../../backup/guest-volumes.js'
@@ -13,10 +12,9 @@ import {
   withObjects,
 } from '../../backup/job-options.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import {checkPoolExists} from '../../guest/access.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import type {GuestRecord, PropertyRecord} from '../../kernel/state.js'
 
 const PATH = '/cluster/backup'

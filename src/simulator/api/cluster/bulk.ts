@@ -8,9 +8,8 @@ import {
   workersOf,
 } from '../../bulk/bulk-actions.js'
 import {checkBulkAccess, guestGroups} from '../../bulk/guest-list.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
 
 const NODE = '/nodes/{node}'
 const CLUSTER = '/cluster/bulk-action/guest'

@@ -1,6 +1,5 @@
-import {die} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 
 /** Ceph is not installed on simulated nodes, so every request fails like on a real node without it. */
 const notInstalled = (): never => die('binary not installed: /usr/bin/ceph-mon')

@@ -1,7 +1,6 @@
 import {digestOf} from '../../config/sections.js'
-import {die, PveError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, PveError, type Json} from '../../kernel/pve-error.js'
 import type {NodeRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

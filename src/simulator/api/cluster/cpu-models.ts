@@ -1,7 +1,6 @@
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
-import {die, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, type Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
 const PREFIX = /^custom-/

@@ -3,9 +3,8 @@ import {listItems} from '../../../domain/text/lines.js'
 import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
 import {hasRules} from '../../ha/placement.js'
-import {die, PveError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, PveError, type Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

@@ -1,15 +1,14 @@
-import {isAtLeast} from '../../../schema/release.js'
 import {listItems} from '../../../domain/text/lines.js'
+import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
 import {hasRules} from '../../ha/placement.js'
+import type {ManagerRecord} from '../../ha/records.js'
 import {parseSid, queueCommand, resources, verboseState, type Resource} from '../../ha/resources.js'
-import {die, type Json} from '../../kernel/pve-error.js'
-import {perlTime} from './jobs.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, type Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
-import type {ManagerRecord} from '../../ha/records.js'
+import {perlTime} from './jobs.js'
 
 /** Age of its last status, in seconds, after which an HA manager is reported as possibly dead. */
 const OLD_AFTER = 30

@@ -2,9 +2,8 @@ import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
 import {nextRun} from '../../../domain/time/next-run.js'
 import {zonedNextRun} from '../../../domain/time/zoned-run.js'
 import {changed, digestOf, sectionValues} from '../../config/sections.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
 const DEFAULT_ITERATIONS = 10

@@ -1,11 +1,10 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
+import type {PropertyRecord} from '../../kernel/state.js'
 import {guestLimits, guestUsage} from '../../views/guest-figures.js'
 import {Figures} from '../../views/node-figures.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {PropertyRecord} from '../../kernel/state.js'
 
 const REQUIRED = ['type', 'server', 'port']
 /** Stored separately from the configuration, and never returned. */

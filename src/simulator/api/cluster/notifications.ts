@@ -1,8 +1,7 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
-import {PveError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {PveError, type Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

@@ -1,11 +1,10 @@
 import {listItems} from '../../../domain/text/lines.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
+import type {PropertySchema} from '../../../schema/schema.js'
 import {commentLines, propertyObject} from '../../config/sections.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
-import type {PropertySchema} from '../../../schema/schema.js'
 
 /** Options of datacenter.cfg that are property strings, but returned as objects. */
 const IN_PARTS: readonly string[] = [

@@ -2,13 +2,12 @@ import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
 import {nextRun} from '../../../domain/time/next-run.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
-import {die, paramError, permissionError, type Json} from '../../kernel/pve-error.js'
-import {DISK_KEY, volumeOf} from '../../views/disks.js'
-import {isShared} from '../../views/node-figures.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError, permissionError, type Json} from '../../kernel/pve-error.js'
 import type {GuestRecord, PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
+import {DISK_KEY, volumeOf} from '../../views/disks.js'
+import {isShared} from '../../views/node-figures.js'
 
 declare module '../../kernel/state.js' {
   interface State {

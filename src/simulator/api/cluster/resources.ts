@@ -1,15 +1,14 @@
 import {isAtLeast} from '../../../schema/release.js'
-import {isActiveOn} from '../../storage/activation.js'
-import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
-import {runningObjects} from '../../network/sdn-state.js'
-import {guestLimits, guestUsage} from '../../views/guest-figures.js'
-import {sentStatus} from '../../views/guest-status.js'
 import {identityIn} from '../../guest/identity.js'
-
 import type {} from '../../ha/records.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord, NodeRecord, StorageRecord} from '../../kernel/state.js'
+import {runningObjects} from '../../network/sdn-state.js'
+import {isActiveOn} from '../../storage/activation.js'
+import {guestLimits, guestUsage} from '../../views/guest-figures.js'
+import {sentStatus} from '../../views/guest-status.js'
+import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 
 type Entry = {[key: string]: Json}
 

@@ -1,6 +1,6 @@
 import {isAtLeast} from '../../../schema/release.js'
-import type {Json} from '../../kernel/pve-error.js'
 import type {Call, Routes} from '../../kernel/call.js'
+import type {Json} from '../../kernel/pve-error.js'
 
 const SECTIONS = [
   'acme',

@@ -1,6 +1,6 @@
+import {nextIdOption, vmidRefusal} from '../../guest/next-id.js'
 import type {Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
-import {nextIdOption, vmidRefusal} from '../../guest/next-id.js'
 
 export const clusterStatusRoutes: Routes = {
   'GET /cluster/status'({world, via}) {

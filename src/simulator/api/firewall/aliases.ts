@@ -2,9 +2,8 @@ import {storedAddress} from '../../../domain/entry/cidr.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {assertDigest} from '../../config/sections.js'
 import {firewallOf, type FirewallScope, listDigest, saveFirewall, withDigest} from '../../firewall/config.js'
-import {paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Handler} from '../../kernel/call.js'
+import {paramError} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
 const sameName = (a: string, b: unknown): boolean => a.toLowerCase() === String(b).toLowerCase()

@@ -1,9 +1,8 @@
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {assertDigest} from '../../config/sections.js'
 import {CLUSTER_SCOPE, firewallOf, listDigest, saveFirewall, withDigest} from '../../firewall/config.js'
-import {die, paramError} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

@@ -10,9 +10,8 @@ import {
   saveFirewall,
   withDigest,
 } from '../../firewall/config.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Handler} from '../../kernel/call.js'
+import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
 type List = readonly PropertyRecord[]

@@ -1,5 +1,5 @@
-import {assertDigest} from '../../config/sections.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
+import {assertDigest} from '../../config/sections.js'
 import {
   CLUSTER_SCOPE,
   firewallOf,
@@ -11,14 +11,13 @@ import {
 } from '../../firewall/config.js'
 import {MACROS} from '../../firewall/macros.js'
 import {checkedRule, mergedRule, movedRules, shownRule} from '../../firewall/rules.js'
+import type {Call, Handler, Routes} from '../../kernel/call.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import type {PropertyRecord} from '../../kernel/state.js'
 import {sdnObject, sdnObjects} from '../../network/sdn-state.js'
 import {firewallAliasRoutes} from './aliases.js'
 import {firewallGroupRoutes} from './groups.js'
 import {firewallIpsetRoutes} from './ipsets.js'
-
-import type {Call, Handler, Routes} from '../../kernel/call.js'
-import type {PropertyRecord} from '../../kernel/state.js'
 
 type ScopeOf = (call: Call) => FirewallScope
 

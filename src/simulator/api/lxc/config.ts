@@ -2,13 +2,12 @@ import {withConfigLock} from '../../guest/config-lock.js'
 import {configDigest, loadGuest} from '../../guest/guests.js'
 import {nextConfig, pendingList} from '../../guest/pending.js'
 import {snapshotOf} from '../../guest/snapshots.js'
-import {mayReadOption, readableOptions} from '../../lxc/access.js'
-import {shownOptions} from '../../lxc/options.js'
-import {updateContainer} from '../../lxc/update.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord} from '../../kernel/state.js'
+import {mayReadOption, readableOptions} from '../../lxc/access.js'
+import {shownOptions} from '../../lxc/options.js'
+import {updateContainer} from '../../lxc/update.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}'
 

@@ -1,9 +1,8 @@
 import {guestConsoleRoutes, openSpice} from '../../console/guest-console.js'
 import {placeOf} from '../../console/open-console.js'
 import {loadGuest} from '../../guest/guests.js'
-import {guestPoints} from '../../views/rrd.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {guestPoints} from '../../views/rrd.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}'
 

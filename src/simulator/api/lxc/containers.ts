@@ -1,14 +1,13 @@
 import {guestOn, loadGuest} from '../../guest/guests.js'
+import {snapshotOf} from '../../guest/snapshots.js'
+import type {Routes} from '../../kernel/call.js'
 import {cloneContainer} from '../../lxc/clone.js'
 import {createContainer} from '../../lxc/create.js'
 import {destroyContainer, makeTemplate, moveVolume, resizeContainer} from '../../lxc/manage.js'
-import {containerPrecondition} from '../../migration/container-precondition.js'
-import {migrateContainer} from '../../migration/migrate-container.js'
 import {interfaces, listEntry} from '../../lxc/view.js'
 import {hasFeature} from '../../lxc/volumes.js'
-import {snapshotOf} from '../../guest/snapshots.js'
-
-import type {Routes} from '../../kernel/call.js'
+import {containerPrecondition} from '../../migration/container-precondition.js'
+import {migrateContainer} from '../../migration/migrate-container.js'
 import type {Feature} from '../../storage/types.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}'

@@ -11,17 +11,16 @@ import {
   snapshotList,
   snapshotOf,
 } from '../../guest/snapshots.js'
-import {systemAt} from '../../system/disk.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die} from '../../kernel/pve-error.js'
-import {checkForeignSnapshot} from '../../storage/stray-snapshots.js'
-import {storageConfig} from '../../storage/volumes.js'
+import type {GuestRecord} from '../../kernel/state.js'
 import {readableOptions} from '../../lxc/access.js'
 import {mountPoints} from '../../lxc/mount-points.js'
 import {halt, startContainer} from '../../lxc/power.js'
 import {hasFeature} from '../../lxc/volumes.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {GuestRecord} from '../../kernel/state.js'
+import {checkForeignSnapshot} from '../../storage/stray-snapshots.js'
+import {storageConfig} from '../../storage/volumes.js'
+import {systemAt} from '../../system/disk.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}/snapshot'
 const SNAPSHOT_SECONDS = 0.5

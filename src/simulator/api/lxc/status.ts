@@ -1,12 +1,11 @@
-import {isHaManaged, requestHaState} from '../../guest/ha-request.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock, guestOn, loadGuest} from '../../guest/guests.js'
+import {isHaManaged, requestHaState} from '../../guest/ha-request.js'
 import {overruling} from '../../guest/power.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
 import {rebootContainer, startContainer, stopContainer} from '../../lxc/power.js'
 import {currentStatus} from '../../lxc/view.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
 
 const PATH = '/nodes/{node}/lxc/{vmid}/status'
 /** Directory for checkpoints, which containers do not support in any release. */

@@ -1,11 +1,9 @@
 import {createHash} from 'node:crypto'
-
-import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
+import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest} from '../../config/sections.js'
-import {die, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, type Json} from '../../kernel/pve-error.js'
 import type {World} from '../../kernel/world.js'
 
 const PATH = '/nodes/{node}/apt'

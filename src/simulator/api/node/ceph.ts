@@ -1,6 +1,5 @@
-import {die} from '../../kernel/pve-error.js'
-
 import type {Handler, Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 
 /** Ceph is not installed on simulated nodes; each request fails with its own message. */
 const noBinary: Handler = () => die('binary not installed: /usr/bin/ceph-mon')

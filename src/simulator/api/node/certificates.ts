@@ -1,8 +1,6 @@
 import {X509Certificate} from 'node:crypto'
-
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError, type Json} from '../../kernel/pve-error.js'
 
 const PATH = '/nodes/{node}/certificates'
 

@@ -1,11 +1,9 @@
 import {createHash} from 'node:crypto'
-
-import {assertDigest, commentLines, digestOf, sectionValues} from '../../config/sections.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {NodeRecord, PropertyRecord} from '../../kernel/state.js'
 import {compact} from '../../../domain/compact.js'
+import {assertDigest, commentLines, digestOf, sectionValues} from '../../config/sections.js'
+import type {Call, Routes} from '../../kernel/call.js'
+import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import type {NodeRecord, PropertyRecord} from '../../kernel/state.js'
 
 const PATH = '/nodes/{node}'
 const DOMAIN = 'test.local'

@@ -8,11 +8,10 @@ import {
   spiceAnswer,
   type ConsoleAnswer,
 } from '../../console/open-console.js'
-import {Tty} from '../../console/tty.js'
-import {die} from '../../kernel/pve-error.js'
-
 import type {Seat} from '../../console/term-proxy.js'
+import {Tty} from '../../console/tty.js'
 import type {Call, Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 
 const PATH = '/nodes/{node}'
 const FIRST_SIZE = {columns: 80, rows: 20}

@@ -1,9 +1,8 @@
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
+import type {StorageRecord} from '../../kernel/state.js'
 import {ordered} from '../../storage/config.js'
 import {Figures, isEnabledOn} from '../../views/node-figures.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {StorageRecord} from '../../kernel/state.js'
 
 const BASE = '/nodes/{node}/disks'
 /** The only disk of a simulated node. */

@@ -1,9 +1,8 @@
 import {isAtLeast} from '../../../schema/release.js'
-import {Figures} from '../../views/node-figures.js'
-import {guestUsage} from '../../views/guest-figures.js'
-import {rrdPoints} from '../../views/rrd.js'
-
 import type {Call, Handler, Routes} from '../../kernel/call.js'
+import {guestUsage} from '../../views/guest-figures.js'
+import {Figures} from '../../views/node-figures.js'
+import {rrdPoints} from '../../views/rrd.js'
 
 const PATH = '/nodes/{node}'
 const RRD_ROOT = '/var/lib/rrdcached/db'

@@ -1,6 +1,5 @@
-import {die} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 
 const HARDWARE = '/nodes/{node}/hardware'
 

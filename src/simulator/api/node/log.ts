@@ -1,5 +1,4 @@
 import {type Call, Download, type Routes} from '../../kernel/call.js'
-
 import type {World} from '../../kernel/world.js'
 
 const PATH = '/nodes/{node}'

@@ -1,7 +1,9 @@
 import {isIPv6} from 'node:net'
 import {FILE_HEADERS_ONLY, formatPatch, structuredPatch} from 'diff'
-
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import {portsOf} from '../../network/interface-checks.js'
+import {interfacesFile} from '../../network/interfaces-file.js'
 import {
   applyInterfaces,
   type Interface,
@@ -10,11 +12,7 @@ import {
   revertInterfaces,
   stageInterfaces,
 } from '../../network/interfaces.js'
-import {portsOf} from '../../network/interface-checks.js'
-import {interfacesFile} from '../../network/interfaces-file.js'
 import {isZoneOn, runningVnets} from '../../network/sdn-state.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
 
 const PATH = '/nodes/{node}/network'
 const FILE = '/etc/network/interfaces'

@@ -1,10 +1,9 @@
-import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
-import {Figures} from '../../views/node-figures.js'
-
+import {isAtLeast} from '../../../schema/release.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {NodeRecord} from '../../kernel/state.js'
+import {Figures} from '../../views/node-figures.js'
 
 /** Kernel version of each release. */
 const KERNELS = dictionary<string>({

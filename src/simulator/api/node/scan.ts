@@ -1,10 +1,9 @@
 import {isAtLeast} from '../../../schema/release.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die} from '../../kernel/pve-error.js'
+import type {StorageRecord} from '../../kernel/state.js'
 import {ordered} from '../../storage/config.js'
 import {isEnabledOn} from '../../views/node-figures.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {StorageRecord} from '../../kernel/state.js'
 
 const BASE = '/nodes/{node}/scan'
 const METHODS = ['cifs', 'glusterfs', 'iscsi', 'lvm', 'lvmthin', 'nfs', 'pbs', 'zfs']

@@ -1,9 +1,8 @@
 import {isAtLeast} from '../../../schema/release.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {interfacesOf} from '../../network/interfaces.js'
 import {isZoneOn, runningObjects, runningVnets} from '../../network/sdn-state.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
 
 const PATH = '/nodes/{node}/sdn'
 /** The zone of all plain bridges, which belong to no virtual network. */

@@ -1,7 +1,6 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import {indexOf} from '../../views/index-of.js'
-
 import type {Handler, Routes} from '../../kernel/call.js'
+import {indexOf} from '../../views/index-of.js'
 
 /** The sections below a path of a node, with the name of the field that entries of the index have. */
 const INDEXES = dictionary<string>({

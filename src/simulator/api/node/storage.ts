@@ -1,16 +1,15 @@
 import {isAtLeast} from '../../../schema/release.js'
 import {downloadFile, listFiles} from '../../backup/file-restore.js'
 import {importMetadata} from '../../import/sources.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {paramError, type Json} from '../../kernel/pve-error.js'
+import type {StorageRecord} from '../../kernel/state.js'
 import {checkVolumeAccess} from '../../storage/access.js'
 import {isActiveOn} from '../../storage/activation.js'
 import {ordered} from '../../storage/config.js'
 import {hasContent, storageConfig, storageOnNode, validFormats} from '../../storage/volumes.js'
 import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 import {rrdPoints} from '../../views/rrd.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {StorageRecord} from '../../kernel/state.js'
 
 const SUBDIRS = [
   'content',

@@ -1,9 +1,7 @@
 import {createHash} from 'node:crypto'
-
 import {dictionary} from '../../../domain/dictionary.js'
-import {die} from '../../kernel/pve-error.js'
-
 import type {Routes} from '../../kernel/call.js'
+import {die} from '../../kernel/pve-error.js'
 import type {NodeRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 

@@ -1,8 +1,7 @@
 import {listItems} from '../../../domain/text/lines.js'
+import type {Call, Handler, Routes} from '../../kernel/call.js'
 import {execute, executionStatus, readFile, runCommand, setPassword, writeFile} from '../../qemu/agent/agent.js'
 import {PLAIN_COMMANDS} from '../../qemu/agent/commands.js'
-
-import type {Call, Handler, Routes} from '../../kernel/call.js'
 
 const BASE = '/nodes/{node}/qemu/{vmid}/agent'
 const WITH_PARAMETERS = ['exec', 'exec-status', 'file-read', 'file-write', 'set-user-password']

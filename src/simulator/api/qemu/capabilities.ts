@@ -1,10 +1,9 @@
-import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
-import {qemuVersion} from '../../qemu/config/identity.js'
-
+import {isAtLeast} from '../../../schema/release.js'
 import type {Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {World} from '../../kernel/world.js'
+import {qemuVersion} from '../../qemu/config/identity.js'
 
 const BASE = '/nodes/{node}/capabilities/qemu'
 

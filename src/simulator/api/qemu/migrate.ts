@@ -1,7 +1,6 @@
+import type {Routes} from '../../kernel/call.js'
 import {migrateQemu} from '../../migration/migrate-vm.js'
 import {vmPrecondition} from '../../migration/vm-precondition.js'
-
-import type {Routes} from '../../kernel/call.js'
 
 const PATH = '/nodes/{node}/qemu/{vmid}/migrate'
 

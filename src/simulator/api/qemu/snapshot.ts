@@ -1,11 +1,10 @@
 import {snapshotConfig, snapshotList, snapshotOf} from '../../guest/snapshots.js'
+import type {Routes} from '../../kernel/call.js'
 import {paramError} from '../../kernel/pve-error.js'
 import {hidePassword} from '../../qemu/config/pending.js'
-import {createSnapshot, deleteSnapshot, hasFeature, rollbackSnapshot} from '../../qemu/snapshots.js'
 import {sharedNodes} from '../../qemu/placement.js'
+import {createSnapshot, deleteSnapshot, hasFeature, rollbackSnapshot} from '../../qemu/snapshots.js'
 import {loadVm, requireVm, updateVm} from '../../qemu/vm.js'
-
-import type {Routes} from '../../kernel/call.js'
 import type {Feature} from '../../storage/types.js'
 
 const BASE = '/nodes/{node}/qemu/{vmid}'

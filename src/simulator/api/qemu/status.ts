@@ -1,12 +1,11 @@
 import {isHaManaged, requestHaState} from '../../guest/ha-request.js'
 import {overruling} from '../../guest/power.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
 import {hibernateVm} from '../../qemu/hibernate.js'
 import {pauseVm, rebootVm, requireRunning, resetVm, resumeVm, startVm, stopVm} from '../../qemu/power.js'
 import {currentStatus} from '../../qemu/status.js'
 import {loadVm, requireVm} from '../../qemu/vm.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
 
 const BASE = '/nodes/{node}/qemu/{vmid}/status'
 

@@ -1,18 +1,17 @@
-import {configDigest} from '../../guest/guests.js'
 import {restoreVm} from '../../backup/restore-vm.js'
+import {configDigest} from '../../guest/guests.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {paramError, die, type Json} from '../../kernel/pve-error.js'
 import {cloneQemu} from '../../qemu/clone.js'
+import {pendingEntries, shownConfig, shownOptions} from '../../qemu/config/pending.js'
+import {unlinkDrives, updateInBackground, updateNow} from '../../qemu/config/update.js'
 import {createQemu} from '../../qemu/create.js'
 import {destroyQemu} from '../../qemu/destroy.js'
-import {pendingEntries, shownConfig, shownOptions} from '../../qemu/config/pending.js'
+import {moveDisk} from '../../qemu/disk/move.js'
 import {resizeQemu} from '../../qemu/disk/resize.js'
 import {listEntry} from '../../qemu/status.js'
-import {moveDisk} from '../../qemu/disk/move.js'
 import {templateQemu} from '../../qemu/template.js'
-import {unlinkDrives, updateInBackground, updateNow} from '../../qemu/config/update.js'
 import {loadVm} from '../../qemu/vm.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
 
 const BASE = '/nodes/{node}/qemu/{vmid}'
 const SUBDIRS = [

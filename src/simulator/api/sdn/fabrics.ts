@@ -1,10 +1,9 @@
 import {assertDigest, changed, digestOf} from '../../config/sections.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
+import type {PropertyRecord} from '../../kernel/state.js'
 import {withSdnLock} from '../../network/sdn-lock.js'
 import {sdnObjects, type SdnKind, shownObjects, viewOf} from '../../network/sdn-state.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {PropertyRecord} from '../../kernel/state.js'
 
 const PATH = '/cluster/sdn/fabrics'
 const FABRIC = `${PATH}/fabric`

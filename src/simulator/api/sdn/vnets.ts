@@ -1,11 +1,10 @@
 import {assertDigest, changed, digestOf} from '../../config/sections.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import type {PropertyRecord} from '../../kernel/state.js'
 import {withSdnLock} from '../../network/sdn-lock.js'
 import {checkSubnet, checkVnet, dhcpRanges, isInside, sdnValues} from '../../network/sdn-rules.js'
 import {sdnObject, sdnObjects, type SdnView, shownObjects, viewOf} from '../../network/sdn-state.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {PropertyRecord} from '../../kernel/state.js'
 
 const VNETS = '/cluster/sdn/vnets'
 const VNET = `${VNETS}/{vnet}`

@@ -1,6 +1,9 @@
 import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest, changed, digestOf} from '../../config/sections.js'
+import type {Call, Handler, Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
+import type {PropertyRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {acquireSdnLock, releaseSdnLock, withSdnLock} from '../../network/sdn-lock.js'
 import {checkOptions, checkZone, sdnValues} from '../../network/sdn-rules.js'
 import {
@@ -15,10 +18,6 @@ import {
 import {nodeSdnRoutes} from '../node/sdn.js'
 import {sdnFabricRoutes} from './fabrics.js'
 import {sdnVnetRoutes} from './vnets.js'
-
-import type {Call, Handler, Routes} from '../../kernel/call.js'
-import type {PropertyRecord} from '../../kernel/state.js'
-import type {World} from '../../kernel/world.js'
 
 const PATH = '/cluster/sdn'
 

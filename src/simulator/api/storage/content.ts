@@ -1,19 +1,18 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {KIB} from '../../../domain/units.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError, PveError} from '../../kernel/pve-error.js'
 import {volumeKey, type VolumeRecord} from '../../kernel/state.js'
+import type {Task} from '../../kernel/tasks.js'
+import type {World} from '../../kernel/world.js'
 import {addressOf, checkVolumeAccess, requireDeletePrivilege, type VolumeAddress} from '../../storage/access.js'
 import {checkActivation} from '../../storage/activation.js'
+import {allocateVolume} from '../../storage/allocate.js'
 import {listContent, volumeFacts} from '../../storage/content.js'
 import {storageType} from '../../storage/types.js'
 import {parseVolumeName} from '../../storage/volume-name.js'
-import {allocateVolume} from '../../storage/allocate.js'
 import {pathOf} from '../../storage/volume-path.js'
 import {findVolume, freeVolume, isBaseVolume, linkedClonesOf, storageOnNode} from '../../storage/volumes.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {Task} from '../../kernel/tasks.js'
-import type {World} from '../../kernel/world.js'
 
 const UNIT = dictionary<number>({'': KIB, M: KIB ** 2, G: KIB ** 3})
 const ROOT = '/nodes/{node}/storage/{storage}/content'

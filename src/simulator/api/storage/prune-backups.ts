@@ -1,9 +1,8 @@
 import {parseKeep} from '../../backup/prune.js'
 import {pruneStorage, removeMarked} from '../../backup/retention.js'
-import {storageOnNode} from '../../storage/volumes.js'
-
 import type {Call, Routes} from '../../kernel/call.js'
 import type {PropertyRecord} from '../../kernel/state.js'
+import {storageOnNode} from '../../storage/volumes.js'
 
 const PATH = '/nodes/{node}/storage/{storage}/prunebackups'
 

@@ -1,12 +1,11 @@
 import {removeAcl} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {withEsxiLogin} from '../../import/esxi-host.js'
+import type {Routes} from '../../kernel/call.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {checkActivation} from '../../storage/activation.js'
 import {newStorage, ordered, storageAnswer, storageDigest, updatedConfig} from '../../storage/config.js'
 import {storageConfig} from '../../storage/volumes.js'
-
-import type {Routes} from '../../kernel/call.js'
 
 const LOCK = 'file-storage_cfg'
 

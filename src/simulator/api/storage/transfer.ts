@@ -1,6 +1,8 @@
 import {MIB} from '../../../domain/units.js'
 import {descriptorIn} from '../../import/ovf.js'
+import type {Call, Routes} from '../../kernel/call.js'
 import {die, errorText, paramError} from '../../kernel/pve-error.js'
+import type {Task} from '../../kernel/tasks.js'
 import {applianceList, applianceSize} from '../../storage/appliances.js'
 import {imageAt} from '../../storage/cloud-images.js'
 import {fetchUrl, headUrl} from '../../storage/fetch-url.js'
@@ -8,9 +10,6 @@ import {fileTarget, type FileTarget, hasRoom, putFile, templateFacts} from '../.
 import {registryImage} from '../../storage/registry.js'
 import {readSeed} from '../../storage/seed-image.js'
 import {findVolume} from '../../storage/volumes.js'
-
-import type {Call, Routes} from '../../kernel/call.js'
-import type {Task} from '../../kernel/tasks.js'
 
 /** Speed of copying a file, in bytes per second. */
 const COPY_SPEED = 200 * MIB

@@ -1,14 +1,13 @@
 import {die, type Json} from '../../kernel/pve-error.js'
-import {runNamedScript} from '../../system/named-scripts.js'
+import type {AgentState, GuestRecord, ProcessRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {changeSystem, systemOf} from '../../system/disk.js'
+import {runNamedScript} from '../../system/named-scripts.js'
 import {isAgentEnabled} from '../status.js'
 import {loadVm} from '../vm.js'
 import {agentAnswers, refusalOf} from './commands.js'
 import {defaultAnswer} from './default-answers.js'
 import {fileContent, runProgram} from './guest-programs.js'
-
-import type {AgentState, GuestRecord, ProcessRecord} from '../../kernel/state.js'
-import type {World} from '../../kernel/world.js'
 
 /** Seconds until an agent that does not respond counts as not running. */
 const PING_SECONDS = 3

@@ -1,14 +1,13 @@
-import {nicsWithoutSettings} from '../cloudinit.js'
-import {drivesOf, isCdrom} from '../disk/drives.js'
-import {parseNet} from '../config/network.js'
-import {parseProperties} from '../config/property-string.js'
-import {guestLimits} from '../../views/guest-figures.js'
-import {AGENT_COMMANDS, refusalOf} from './commands.js'
-import {diskSizes} from '../../views/disks.js'
-
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
+import {diskSizes} from '../../views/disks.js'
+import {guestLimits} from '../../views/guest-figures.js'
+import {nicsWithoutSettings} from '../cloudinit.js'
+import {parseNet} from '../config/network.js'
+import {parseProperties} from '../config/property-string.js'
+import {drivesOf, isCdrom} from '../disk/drives.js'
+import {AGENT_COMMANDS, refusalOf} from './commands.js'
 
 const AGENT_VERSION = '9.2.0'
 

@@ -1,3 +1,6 @@
+import type {Json} from '../../kernel/pve-error.js'
+import type {GuestRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {
   cloudInitStatus,
   hasCloudInit,
@@ -7,10 +10,6 @@ import {
   statusFile,
 } from '../../system/cloud-init/status.js'
 import {systemOf} from '../../system/disk.js'
-
-import type {Json} from '../../kernel/pve-error.js'
-import type {GuestRecord} from '../../kernel/state.js'
-import type {World} from '../../kernel/world.js'
 
 /** Result of a program in the agent's format; `error` if it could not be started. */
 type ProgramEnd = {[key: string]: Json}

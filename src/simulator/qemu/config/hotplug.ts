@@ -1,11 +1,10 @@
-import {recordChange} from '../cloudinit.js'
-import {drivesOf, isCdrom, isCloudInit, parseDrive} from '../disk/drives.js'
-import {isDriveKey, isFastPlugKey} from './options.js'
-import {deleteOption, replaceOption} from './pending.js'
-import {updateVm} from '../vm.js'
-
 import type {Call} from '../../kernel/call.js'
 import type {GuestRecord} from '../../kernel/state.js'
+import {recordChange} from '../cloudinit.js'
+import {drivesOf, isCdrom, isCloudInit, parseDrive} from '../disk/drives.js'
+import {updateVm} from '../vm.js'
+import {isDriveKey, isFastPlugKey} from './options.js'
+import {deleteOption, replaceOption} from './pending.js'
 
 const DEFAULT_FEATURES = 'network,disk,usb'
 /** CPU and memory limits, which the node can change for a running process. */

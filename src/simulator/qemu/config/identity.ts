@@ -1,9 +1,7 @@
 import {randomUUID} from 'node:crypto'
-
 import {dictionary} from '../../../domain/dictionary.js'
-import {parseProperties, printProperties} from './property-string.js'
-
 import type {World} from '../../kernel/world.js'
+import {parseProperties, printProperties} from './property-string.js'
 
 /** QEMU version of each release. */
 const QEMU = dictionary<string>({'7.4': '7.2.0', '8.4': '9.2.0', '9.2': '10.1.2', '9.3': '10.1.2'})

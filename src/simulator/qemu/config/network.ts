@@ -1,7 +1,6 @@
 import {randomMac} from '../../guest/mac-address.js'
-import {parseProperties, printProperties} from './property-string.js'
-
 import type {World} from '../../kernel/world.js'
+import {parseProperties, printProperties} from './property-string.js'
 
 const MODELS = [
   'e1000',

@@ -1,12 +1,11 @@
 import {configDigest, withOptions} from '../../guest/guests.js'
 import {volumeKey, type GuestConfig, type GuestRecord} from '../../kernel/state.js'
-import {findVolume, freeVolume} from '../../storage/volumes.js'
-import {splitVolid} from '../../storage/volume-name.js'
-import {type Drive, isCloudInit, isPlainCdrom, parseDrive} from '../disk/drives.js'
-import {isDriveKey} from './options.js'
-import {storeVm} from '../vm.js'
-
 import type {World} from '../../kernel/world.js'
+import {splitVolid} from '../../storage/volume-name.js'
+import {findVolume, freeVolume} from '../../storage/volumes.js'
+import {type Drive, isCloudInit, isPlainCdrom, parseDrive} from '../disk/drives.js'
+import {storeVm} from '../vm.js'
+import {isDriveKey} from './options.js'
 
 export type Pending = NonNullable<GuestRecord['pending']>
 

@@ -3,8 +3,12 @@ import {GIB, KIB, MIB} from '../../../domain/units.js'
 import {foreignDisk} from '../../import/sources.js'
 import {die} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type StorageRecord, type VolumeRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {allocateVolume} from '../../storage/allocate.js'
 import {imageIn} from '../../storage/cloud-images.js'
+import {writingTo} from '../../storage/thin-writes.js'
+import {storageType} from '../../storage/types.js'
+import {parseVolumeName, splitVolid} from '../../storage/volume-name.js'
 import {createdLogLines} from '../../storage/volume-path.js'
 import {
   defaultFormat,
@@ -16,15 +20,10 @@ import {
   storageOnNode,
   validFormats,
 } from '../../storage/volumes.js'
-import {parseVolumeName, splitVolid} from '../../storage/volume-name.js'
-import {storageType} from '../../storage/types.js'
 import {installImage} from '../../system/disk.js'
-import {type Drive, drivesOf, isCdrom, isCloudInit, newDisk, parseDrive, printDrive, withProperties} from './drives.js'
 import {DRIVE_KEYS} from '../config/options.js'
 import {copyData, copySeconds, type Progress} from '../copy.js'
-import {writingTo} from '../../storage/thin-writes.js'
-
-import type {World} from '../../kernel/world.js'
+import {type Drive, drivesOf, isCdrom, isCloudInit, newDisk, parseDrive, printDrive, withProperties} from './drives.js'
 
 const CLOUDINIT_BYTES = 4 * MIB
 const TPM_BYTES = 4 * MIB

@@ -1,6 +1,6 @@
 import {normalBoolean} from '../../../domain/text/property-string.js'
-import {parseProperties, printProperties} from '../config/property-string.js'
 import {DRIVE_KEYS} from '../config/options.js'
+import {parseProperties, printProperties} from '../config/property-string.js'
 
 /** A drive of a VM, from one line of its configuration. */
 export interface Drive {

@@ -1,8 +1,14 @@
+import {checkGuestPrivileges} from '../../guest/access.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock, checkProtection, configDigest, isTemplate, withOptions} from '../../guest/guests.js'
+import type {Call} from '../../kernel/call.js'
 import {die, errorText, PveError} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../../kernel/state.js'
+import type {Task} from '../../kernel/tasks.js'
+import type {World} from '../../kernel/world.js'
 import {allocateVolume} from '../../storage/allocate.js'
+import {writingTo} from '../../storage/thin-writes.js'
+import {splitVolid} from '../../storage/volume-name.js'
 import {createdLogLines} from '../../storage/volume-path.js'
 import {
   findVolume,
@@ -12,21 +18,14 @@ import {
   storageOnNode,
   volumeSupports,
 } from '../../storage/volumes.js'
-import {checkGuestPrivileges} from '../../guest/access.js'
 import {copyFormat, dataOf} from '../clone.js'
-import {copyData, copySeconds, mirrorDrive} from '../copy.js'
-import {missingVolume} from './disks.js'
-import {splitVolid} from '../../storage/volume-name.js'
-import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './drives.js'
 import {isDriveKey} from '../config/options.js'
 import {registerUnused} from '../config/pending.js'
+import {copyData, copySeconds, mirrorDrive} from '../copy.js'
 import {toBaseImages} from '../template.js'
 import {loadVm, updateVm} from '../vm.js'
-import {writingTo} from '../../storage/thin-writes.js'
-
-import type {Call} from '../../kernel/call.js'
-import type {Task} from '../../kernel/tasks.js'
-import type {World} from '../../kernel/world.js'
+import {missingVolume} from './disks.js'
+import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './drives.js'
 
 const REASSIGN_SECONDS = 0.5
 

@@ -1,5 +1,7 @@
 import {AGENT_INSTALL_FAILED} from '../../../domain/guest-config/seed-scripts.js'
 import {parseScriptHeader} from '../../../domain/shell/script-name.js'
+import type {CloudInitRun, GuestRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {agentAnswers} from '../../qemu/agent/commands.js'
 import {cloudInitDrive, dump, nicsWithoutSettings} from '../../qemu/cloudinit.js'
 import {parseNet} from '../../qemu/config/network.js'
@@ -11,9 +13,6 @@ import {changeSystem, systemOf} from '../disk.js'
 import {regenerateHostKeys} from '../host-keys.js'
 import {DATA_SOURCE} from './status.js'
 import {parseUserData, type UserData} from './user-data.js'
-
-import type {CloudInitRun, GuestRecord} from '../../kernel/state.js'
-import type {World} from '../../kernel/world.js'
 
 /** Seconds from the start of a VM. An agent that was already installed answers before the shortest run ends. */
 const SECONDS = {init: 6, final: 14, shortRun: 15, install: 30, seedRun: 40, reboot: 30}

@@ -1,10 +1,9 @@
 import {STATUS_PREFIX, type SeedStatus} from '../../../domain/guest-config/seed-status.js'
+import type {GuestRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 import {cloudInitDrive} from '../../qemu/cloudinit.js'
 import {systemOf} from '../disk.js'
 import {type CommandResult, success} from '../shell.js'
-
-import type {GuestRecord} from '../../kernel/state.js'
-import type {World} from '../../kernel/world.js'
 
 export const DATA_SOURCE = 'DataSourceNoCloud [seed=/dev/sr0]'
 export const RESULT_PATH = '/run/cloud-init/result.json'

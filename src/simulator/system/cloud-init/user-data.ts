@@ -1,8 +1,7 @@
 import {gunzipSync} from 'node:zlib'
 import {parse} from 'yaml'
-
-import {isRecord} from '../../../domain/unknown-value.js'
 import {compact} from '../../../domain/compact.js'
+import {isRecord} from '../../../domain/unknown-value.js'
 
 /** The simulated instructions of cloud-init user data. */
 export interface UserData {

@@ -1,7 +1,7 @@
 import type {Fixture} from '../../../../src/simulator/fixtures/fixture.js'
 import type {TestCluster} from '../../proxmox/cluster.js'
-import {send} from '../../resources/resource-lab.js'
 import {clientOf} from '../../proxmox/simulator-client.js'
+import {send} from '../../resources/resource-lab.js'
 import {ODD_GUESTS} from '../../resources/whole-cluster.js'
 
 const TIB = 2 ** 40

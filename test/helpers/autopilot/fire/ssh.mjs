@@ -1,4 +1,5 @@
 /** Stands in for ssh to a simulated node, and lets the simulator run the command. */
+
 import {once} from 'node:events'
 import https from 'node:https'
 import {buffer, json} from 'node:stream/consumers'

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
+import {expect} from 'chai'
+import {PROGRAM, RUNTIME} from '../../cli/program.js'
 import {dice} from '../../placement/random-clusters.js'
 import type {UpdateLab} from '../../updates/update-lab.js'
-import {PROGRAM, RUNTIME} from '../../cli/program.js'
 
 const MAX_REQUESTS = 45
 

@@ -2,7 +2,6 @@ import {cpSync, mkdtempSync, rmSync} from 'node:fs'
 import https from 'node:https'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
-
 import {loadSchema} from '../../../../src/schema/schema.js'
 import {InstanceFiles} from '../../../../src/simulator/instance/instance-files.js'
 import {

@@ -2,9 +2,9 @@ import {spawn} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../proxmox/cluster.js'
-import {dice, type Dice} from '../../placement/random-clusters.js'
 import {PROGRAM, RUNTIME} from '../../cli/program.js'
+import {dice, type Dice} from '../../placement/random-clusters.js'
+import {startCluster, type TestCluster} from '../../proxmox/cluster.js'
 
 const FILES = Array.from({length: 8}, (_, index) => `file-${index}`)
 const FILE_BYTES = 400_000

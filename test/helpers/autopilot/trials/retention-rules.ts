@@ -1,5 +1,4 @@
 import fc from 'fast-check'
-
 import {
   KEEP_RULES,
   type KeepRule,

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {once} from 'node:events'
 import https from 'node:https'
 import type {AddressInfo} from 'node:net'
+import {expect} from 'chai'
 import {DAY_MS} from '../../../../src/domain/time/duration.js'
 import {alertsOf, statusOf, succeed} from '../../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../../helpers/autopilot/folder-site.js'

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import path from 'node:path'
+import {expect} from 'chai'
 import {alertChannel, backToOk, succeed, type Site} from '../../../helpers/autopilot/back-to-ok.js'
 import {DeployedLab} from '../../../helpers/autopilot/deployed-lab.js'
 import {addBackupServer} from '../../../helpers/backup/backup-server.js'

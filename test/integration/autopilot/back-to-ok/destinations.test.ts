@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
 import {backToOk, statusOf, succeed} from '../../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../../helpers/autopilot/folder-site.js'

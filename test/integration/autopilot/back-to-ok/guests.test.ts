@@ -1,11 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {alertsOf, backToOk, statusOf, type Site} from '../../../helpers/autopilot/back-to-ok.js'
 import {GuestSite} from '../../../helpers/autopilot/guest-site.js'
-import {startCluster} from '../../../helpers/proxmox/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../../helpers/network/fake-ssh.js'
 import {OTHER_CONTAINER} from '../../../helpers/guests/other-identity.js'
+import {fakeSsh, type FakeSsh} from '../../../helpers/network/fake-ssh.js'
+import {startCluster} from '../../../helpers/proxmox/cluster.js'
 
 describe('the way back to ok: Proxmox guests', () => {
   let site: GuestSite

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {alertChannel, alertsOf, backToOk, statusOf, succeed, type Site} from '../../../helpers/autopilot/back-to-ok.js'
 import {GOOD, UpdateLab} from '../../../helpers/updates/update-lab.js'
 

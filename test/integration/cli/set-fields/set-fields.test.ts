@@ -1,9 +1,8 @@
-import type {Command} from '@oclif/core'
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {createRequire} from 'node:module'
 import path from 'node:path'
-
+import type {Command} from '@oclif/core'
+import {expect} from 'chai'
 import {UNSETTABLE} from '../../../../src/domain/job/job.js'
 import {startCluster, type TestCluster} from '../../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../../helpers/proxmox/simulator-client.js'

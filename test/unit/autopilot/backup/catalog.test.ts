@@ -1,7 +1,10 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
 import {noticeExpiry, reconcile} from '../../../../src/autopilot/backup/catalog/findings.js'
+import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retention.js'
+import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
+import {assess, isUsable, problemOf, verdict} from '../../../../src/autopilot/backup/catalog/verdict.js'
+import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
 import {
   type FindingRecord,
   type StoredFinding,
@@ -11,10 +14,7 @@ import {
   type Replica,
   type Backup,
 } from '../../../../src/autopilot/core/state/catalog-records.js'
-import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retention.js'
-import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
-import {assess, isUsable, problemOf, verdict} from '../../../../src/autopilot/backup/catalog/verdict.js'
-import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
+import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
+import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
 import type {FailureKind} from '../../../../src/domain/failure.js'
 import {DAY_MS, JobLab, MIB, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 

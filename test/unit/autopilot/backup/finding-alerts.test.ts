@@ -11,10 +11,10 @@ import {nodeFindings} from '../../../../src/domain/doctor/node-rules.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {SEVERITIES} from '../../../../src/domain/finding.js'
 import type {StoragePool} from '../../../../src/domain/node/physical-disk.js'
+import {runOn} from '../../../../src/domain/text/advice.js'
 import {DoctorService} from '../../../../src/services/doctor/doctor.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
-import {runOn} from '../../../../src/domain/text/advice.js'
 
 const onNode = (line: string) => runOn('node')`sh -c ${line}`
 const pool = (health: string) => poolFindings([{name: 'tank', node: 'pve1', health} as StoragePool], onNode)

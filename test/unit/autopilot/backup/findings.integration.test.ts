@@ -4,9 +4,9 @@ import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
 import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
 import {failure} from '../../../../src/domain/failure.js'
+import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {plain} from '../../../helpers/cli/plain.js'
-import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 
 describe('findings and alerts', () => {
   let lab: JobLab

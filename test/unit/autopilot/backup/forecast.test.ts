@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
+import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {downloadLines, forecastDestinations} from '../../../../src/autopilot/backup/forecast.js'

@@ -1,16 +1,16 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-import type {RestoreContext, RestoreFailure, Restorer} from '../../../../src/autopilot/core/drivers/restorer.js'
 import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {RestoreRuns} from '../../../../src/autopilot/backup/restore.js'
-import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
+import type {RestoreContext, RestoreFailure, Restorer} from '../../../../src/autopilot/core/drivers/restorer.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
+import type {Backup} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
-import type {Backup} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DB: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
 const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'db', state: 'ok'}

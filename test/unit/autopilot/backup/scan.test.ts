@@ -1,14 +1,14 @@
-import {expect} from 'chai'
 import os from 'node:os'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
-import {problemText} from '../../../../src/autopilot/cli/output/findings.js'
 import {chooseBackup, listBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
+import {problemText} from '../../../../src/autopilot/cli/output/findings.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {DAY_MS, JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {plain} from '../../../helpers/cli/plain.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const EXISTING_FILE = fileURLToPath(import.meta.url)
 

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../../../../src/autopilot/config/database-file.js'
 import type {AppEnvironment} from '../../../../src/config/locations.js'
 

@@ -1,14 +1,14 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import type {CommandCheck} from '../../../../src/autopilot/monitoring/checks/command.js'
+import {expect} from 'chai'
 import {loadAutopilot} from '../../../../src/autopilot/config/load.js'
 import {autopilotJsonSchema} from '../../../../src/autopilot/config/schema.js'
-import type {AppEnvironment} from '../../../../src/config/locations.js'
-import type {ConfigProblem} from '../../../../src/config/problem.js'
 import {EVENT_GROUPS, EVENTS} from '../../../../src/autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../../../src/autopilot/core/settings/settings.js'
+import type {CommandCheck} from '../../../../src/autopilot/monitoring/checks/command.js'
+import type {AppEnvironment} from '../../../../src/config/locations.js'
+import type {ConfigProblem} from '../../../../src/config/problem.js'
 
 const SAMPLES = path.resolve('test/fixtures/autopilot')
 

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {autopilotJsonSchema, autopilotSchema, type RawAutopilot} from '../../../../src/autopilot/config/schema.js'
-import {checkFile} from '../../../../src/autopilot/config/validation.js'
-import {SERVICES} from '../../../../src/autopilot/platforms/service-kinds.js'
-import type {ConfigContext} from '../../../../src/autopilot/core/config-context.js'
 import {autopilotSettings} from '../../../../src/autopilot/config/settings.js'
+import {checkFile} from '../../../../src/autopilot/config/validation.js'
+import type {ConfigContext} from '../../../../src/autopilot/core/config-context.js'
+import {SERVICES} from '../../../../src/autopilot/platforms/service-kinds.js'
 
 interface Schema {
   readonly type?: string

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import sinon from 'sinon'
 import {lowSpaceProblem} from '../../../../src/autopilot/core/backup-folder.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {mountedDisks, unmounted} from '../../../../src/autopilot/core/backup-folder.js'
 
 const FSTAB = String.raw`

@@ -1,11 +1,11 @@
+import fs from 'node:fs'
+import {Readable} from 'node:stream'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {Readable} from 'node:stream'
-import {TarListing} from '../../../../src/autopilot/core/programs/tar.js'
-import fs from 'node:fs'
 import {programEnvironment, storageVariables} from '../../../../src/autopilot/core/programs/environment.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {strictShellArguments} from '../../../../src/autopilot/core/programs/strict-shell.js'
+import {TarListing} from '../../../../src/autopilot/core/programs/tar.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 /** Blocks the event loop until a program has created a file, so that no timeout can fire before the program is ready. */

@@ -1,16 +1,16 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
-import {currentHealth} from '../../../../src/autopilot/monitoring/current-health.js'
+import {expect} from 'chai'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
+import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
 import {Database, type Row} from '../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {loadSqlite} from '../../../../src/autopilot/core/state/sqlite.js'
+import {currentHealth} from '../../../../src/autopilot/monitoring/current-health.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const START = Date.UTC(2026, 0, 31, 12, 30)
 const NAMES = Array.from({length: 200}, (_, index) => `service-${index}`)

@@ -8,13 +8,13 @@ import {ResultAsync} from 'neverthrow'
 import {Autopilot, type FolderUse, type Installation} from '../../../../src/autopilot/core/autopilot.js'
 import type {Destination} from '../../../../src/autopilot/core/drivers/destination.js'
 import type {Payload, Stream} from '../../../../src/autopilot/core/drivers/payload.js'
-import {archiveFolder} from '../../../../src/autopilot/destinations/archive/destination.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import type {BackupSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {BackupTarget} from '../../../../src/autopilot/core/settings/target.js'
+import {archiveFolder} from '../../../../src/autopilot/destinations/archive/destination.js'
 import {failure} from '../../../../src/domain/failure.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {succeeded} from '../../../helpers/autopilot/destination-contract.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 interface OpenOptions {
   readonly backup?: Partial<BackupSettings>

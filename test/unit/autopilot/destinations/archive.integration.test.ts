@@ -1,19 +1,18 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import {Writable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {gunzipSync, gzipSync} from 'node:zlib'
+import {expect} from 'chai'
 import {safeTry, type ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
 import type {Listed} from '../../../../src/autopilot/core/drivers/destination.js'
 import type {ArchiveFile, Payload} from '../../../../src/autopilot/core/drivers/payload.js'
-import type {Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {isUnreachableFailure} from '../../../../src/autopilot/core/settings/run.js'
+import type {Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {SharedFolder} from '../../../../src/autopilot/destinations/shared-folder.js'
 import {failAsync, type Failure} from '../../../../src/domain/failure.js'
-import {ArchiveLab, flipByte, streamOf} from './archive-lab.js'
 import {
   contentsOf,
   describeDestinationContract,
@@ -22,6 +21,7 @@ import {
   store,
   succeeded,
 } from '../../../helpers/autopilot/destination-contract.js'
+import {ArchiveLab, flipByte, streamOf} from './archive-lab.js'
 
 describeDestinationContract('archive folder', () => {
   const lab = new ArchiveLab()

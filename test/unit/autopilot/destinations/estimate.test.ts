@@ -1,9 +1,9 @@
 import {expect} from 'chai'
-import {shortageText, storageCapacities} from '../../../../src/autopilot/destinations/estimate/capacity.js'
-import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {estimateStorageNeed, storageUse, type StorageNeed} from '../../../../src/autopilot/backup/catalog/forecast.js'
+import {shortageText, storageCapacities} from '../../../../src/autopilot/destinations/estimate/capacity.js'
 import {recommend} from '../../../../src/autopilot/destinations/estimate/recommendation.js'
 import type {Retention} from '../../../../src/domain/backup/retention.js'
+import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 
 const DAY = 86_400_000
 const GIB = 1024 ** 3

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {buffer} from 'node:stream/consumers'
+import {expect} from 'chai'
 import {SharedFolder, UnexpectedEntry} from '../../../../src/autopilot/destinations/shared-folder.js'
 
 describe('a shared folder', () => {

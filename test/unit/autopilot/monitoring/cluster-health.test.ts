@@ -1,12 +1,12 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
+import {ClusterHealth} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {failure} from '../../../../src/domain/failure.js'
 import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
-import {ClusterHealth} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DAY = 86_400
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({

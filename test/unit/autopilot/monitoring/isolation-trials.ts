@@ -1,8 +1,8 @@
 import fc from 'fast-check'
-import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
 import {planRestore} from '../../../../src/domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../src/domain/backup/saved-config.js'
 import type {GuestType} from '../../../../src/domain/guest.js'
+import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
 
 const VMID = 99_000
 const ORIGINAL = 105

@@ -1,31 +1,31 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
-import sinon from 'sinon'
+import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
+import sinon from 'sinon'
+import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
+import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import type {
   AutopilotSettings,
   MonitoringSettings,
   ServiceChecks,
   ServiceSettings,
 } from '../../../../src/autopilot/core/settings/settings.js'
-import {failure, type Failure} from '../../../../src/domain/failure.js'
-import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState, PAUSE_PHASE} from '../../../../src/autopilot/core/state/state.js'
+import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
-import {fileService} from '../../../helpers/autopilot/file-capture.js'
-import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
-import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
-import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
+import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
+import {fileService} from '../../../helpers/autopilot/file-capture.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
-import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 
 const ping = (host: string): HealthCheck => ({type: 'ping', host, timeoutMs: 1})
 

@@ -1,11 +1,11 @@
 import {expect} from 'chai'
-import {daysUntilFull} from '../../../../src/autopilot/monitoring/forecast.js'
-import {isExternal} from '../../../../src/autopilot/monitoring/checks/probe.js'
 import {dependencyProblems, type HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored, type Monitored} from '../../../../src/autopilot/core/settings/monitored.js'
+import {isExternal} from '../../../../src/autopilot/monitoring/checks/probe.js'
+import {daysUntilFull} from '../../../../src/autopilot/monitoring/forecast.js'
 import {isOpen, isUndecided, evaluateHealth, type Observation} from '../../../../src/autopilot/monitoring/up-or-down.js'
 import {kindOf} from '../../../../src/autopilot/platforms/check-kinds.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)

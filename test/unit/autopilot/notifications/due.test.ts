@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import {dueMessage, type LastReceived} from '../../../../src/autopilot/notifications/due.js'
+import {nextStep} from '../../../../src/autopilot/core/alert.js'
 import type {NotificationEvent} from '../../../../src/autopilot/core/settings/notification.js'
 import type {SubjectChange} from '../../../../src/autopilot/core/state/messages.js'
-import {nextStep} from '../../../../src/autopilot/core/alert.js'
+import {dueMessage, type LastReceived} from '../../../../src/autopilot/notifications/due.js'
 import {homelab} from '../../../../src/domain/text/advice.js'
 
 const MINUTE_MS = 60_000

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
 import {insideCheck} from '../../../../src/autopilot/platforms/check-kinds.js'
+import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
 
 describe('connections from a restored guest to the outside', () => {
   const vm = (config: Record<string, unknown>) => connections('qemu', 105, config)

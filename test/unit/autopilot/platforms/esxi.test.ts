@@ -1,16 +1,16 @@
+import {Readable} from 'node:stream'
 import {expect} from 'chai'
 import {ResultAsync} from 'neverthrow'
-import {Readable} from 'node:stream'
 import {sinkFailure, type Payload} from '../../../../src/autopilot/core/drivers/payload.js'
-import {esxiProblems} from '../../../../src/autopilot/platforms/esxi/config.js'
+import {drain} from '../../../../src/autopilot/core/programs/streams.js'
+import {ARCHIVE_END} from '../../../../src/autopilot/core/programs/tar-entries.js'
 import {resolvePath} from '../../../../src/autopilot/platforms/esxi/api/datastores.js'
+import {esxiProblems} from '../../../../src/autopilot/platforms/esxi/config.js'
 import {readArchive, type SavedVm} from '../../../../src/autopilot/platforms/esxi/format/archive.js'
 import {formatDescriptor, parseDescriptor} from '../../../../src/autopilot/platforms/esxi/format/descriptor.js'
 import {restoredVmx} from '../../../../src/autopilot/platforms/esxi/format/restored-vmx.js'
 import {Vmx} from '../../../../src/autopilot/platforms/esxi/format/vmx.js'
 import {encodeFile} from '../../../../src/autopilot/platforms/esxi/format/windows.js'
-import {drain} from '../../../../src/autopilot/core/programs/streams.js'
-import {ARCHIVE_END} from '../../../../src/autopilot/core/programs/tar-entries.js'
 
 const descriptor = (extent: string, ...more: readonly string[]): string =>
   ['version=3', 'CID=0badcafe', 'parentCID=ffffffff', extent, ...more].join('\r\n')

@@ -1,7 +1,11 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
+import {Programs} from '../../../../src/autopilot/core/programs/program.js'
+import {drain, type Chunks} from '../../../../src/autopilot/core/programs/streams.js'
+import {ARCHIVE_END, encodeHeader, padding} from '../../../../src/autopilot/core/programs/tar-entries.js'
+import {privateFile} from '../../../../src/autopilot/platforms/files/in-place/contents.js'
 import {GuestAgent} from '../../../../src/autopilot/platforms/libvirt/agent.js'
 import {DomainArchive} from '../../../../src/autopilot/platforms/libvirt/archive.js'
 import {leftOutOf} from '../../../../src/autopilot/platforms/libvirt/definition.js'
@@ -10,10 +14,6 @@ import {allowsInternalSnapshot, rollbackLimitation} from '../../../../src/autopi
 import {LibvirtHost} from '../../../../src/autopilot/platforms/libvirt/virsh.js'
 import {parseDomain} from '../../../../src/autopilot/platforms/libvirt/xml.js'
 import {isShellRefused} from '../../../../src/domain/shell/shell-refused.js'
-import {Programs} from '../../../../src/autopilot/core/programs/program.js'
-import {drain, type Chunks} from '../../../../src/autopilot/core/programs/streams.js'
-import {ARCHIVE_END, encodeHeader, padding} from '../../../../src/autopilot/core/programs/tar-entries.js'
-import {privateFile} from '../../../../src/autopilot/platforms/files/in-place/contents.js'
 import {systemClock} from '../../../../src/domain/time/clock.js'
 
 /** The contents of files by their paths. A string is the target of a symbolic link. */

@@ -2,10 +2,10 @@ import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import sinon from 'sinon'
 import type {Autopilot} from '../../../../src/autopilot/core/autopilot.js'
-import {generic} from '../../../../src/autopilot/platforms/files/generic-service.js'
-import type {ServiceKind} from '../../../../src/autopilot/platforms/service-kind.js'
-import {findLimitations} from '../../../../src/autopilot/platforms/limitations.js'
 import type {Limitation} from '../../../../src/autopilot/core/settings/limitation.js'
+import {generic} from '../../../../src/autopilot/platforms/files/generic-service.js'
+import {findLimitations} from '../../../../src/autopilot/platforms/limitations.js'
+import type {ServiceKind} from '../../../../src/autopilot/platforms/service-kind.js'
 import {failure} from '../../../../src/domain/failure.js'
 
 const TEST = {restoreTest: {priority: 'normal'}}

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import {checkPlugins, pluginOf} from '../../../../src/autopilot/config/plugins.js'
 import {runPlugin, type PluginRequest} from '../../../../src/autopilot/core/programs/plugin.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'

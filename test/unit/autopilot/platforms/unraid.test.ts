@@ -1,15 +1,18 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {arrayProblem, componentsOf} from '../../../../src/autopilot/platforms/unraid/check.js'
-import {checkService} from '../../../../src/autopilot/config/validation.js'
-import type {ConfigContext} from '../../../../src/autopilot/core/config-context.js'
+import {expect} from 'chai'
+import {servicesSharingFiles} from '../../../../src/autopilot/backup/overlap.js'
 import type {RawService} from '../../../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../../../src/autopilot/config/settings.js'
-import {servicesSharingFiles} from '../../../../src/autopilot/backup/overlap.js'
-import type {Container} from '../../../../src/autopilot/platforms/docker/compose/types.js'
+import {checkService} from '../../../../src/autopilot/config/validation.js'
+import type {ConfigContext} from '../../../../src/autopilot/core/config-context.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
+import type {Container} from '../../../../src/autopilot/platforms/docker/compose/types.js'
+import {arrayProblem, componentsOf} from '../../../../src/autopilot/platforms/unraid/check.js'
+import {DEFINITION_FILE, readDefinition} from '../../../../src/autopilot/platforms/unraid/definition.js'
+import {folderOnServer} from '../../../../src/autopilot/platforms/unraid/destinations.js'
+import {dockerService} from '../../../../src/autopilot/platforms/unraid/discovery.js'
 import {
   aliasesOf,
   duplicatePaths,
@@ -17,11 +20,8 @@ import {
   unreadableMounts,
 } from '../../../../src/autopilot/platforms/unraid/shares.js'
 import {parseServerState} from '../../../../src/autopilot/platforms/unraid/state.js'
-import {parseTemplate, templateDrift, templateOf} from '../../../../src/autopilot/platforms/unraid/templates.js'
-import {dockerService} from '../../../../src/autopilot/platforms/unraid/discovery.js'
 import {storage} from '../../../../src/autopilot/platforms/unraid/storage.js'
-import {DEFINITION_FILE, readDefinition} from '../../../../src/autopilot/platforms/unraid/definition.js'
-import {folderOnServer} from '../../../../src/autopilot/platforms/unraid/destinations.js'
+import {parseTemplate, templateDrift, templateOf} from '../../../../src/autopilot/platforms/unraid/templates.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {stateFiles, STOPPED, type StateChanges} from '../../../helpers/autopilot/unraid-state.js'
 

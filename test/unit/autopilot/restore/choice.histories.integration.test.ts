@@ -6,15 +6,15 @@ import {backupToRestore, type RestoreCommand} from '../../../../src/autopilot/cl
 import {isComplete} from '../../../../src/autopilot/cli/output/recovery.js'
 import {planRestore, type RestoreEngine} from '../../../../src/autopilot/cli/restore-action.js'
 import {datesToOffer} from '../../../../src/autopilot/cli/restore-questions.js'
-import {addFiles} from '../../../../src/autopilot/server/dashboard/files.js'
 import type {RestoreRequest} from '../../../../src/autopilot/core/drivers/restorer.js'
 import {PRIMARY} from '../../../../src/autopilot/core/settings/target.js'
 import type {FileEntry} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {planRecovery} from '../../../../src/autopilot/restore/recover/plan.js'
+import {addFiles} from '../../../../src/autopilot/server/dashboard/files.js'
+import {homelab} from '../../../../src/domain/text/advice.js'
 import {HOUR_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {scaled} from '../../../helpers/rounds/scale.js'
-import {homelab} from '../../../../src/domain/text/advice.js'
 
 const EVENTS = ['ack', 'add', 'break', 'damage', 'delete', 'encrypt', 'fix', 'purge', 'repair', 'wipe'] as const
 /** The pauses between backups, in hours. */

@@ -1,16 +1,15 @@
 import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
-
-import {failure} from '../../../../src/domain/failure.js'
-import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import type {Alert} from '../../../../src/autopilot/core/alert.js'
+import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
-import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
 import {Drills, type ManualStep} from '../../../../src/autopilot/restore/drills.js'
-import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
+import {failure} from '../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {dice} from '../../../helpers/placement/random-clusters.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 describe('drills', () => {
   const clock = Object.assign(new FakeClock(), {random: dice(1).next})

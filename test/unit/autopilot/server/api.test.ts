@@ -1,9 +1,8 @@
+import fs from 'node:fs'
 import {expect} from 'chai'
 import type {Hono} from 'hono'
-import fs from 'node:fs'
 import {ok} from 'neverthrow'
 import {parse} from 'yaml'
-
 import {recordStored} from '../../../../src/autopilot/backup/store.js'
 import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
 import type {Database} from '../../../../src/autopilot/core/state/database.js'
@@ -12,10 +11,10 @@ import {DAY_MS} from '../../../../src/domain/time/duration.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
-import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const GUIDE = fs.readFileSync('docs/guides/monitoring/dashboard.md', 'utf8')
 const TOKEN = 'token-of-the-display'

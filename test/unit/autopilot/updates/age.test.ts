@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import type {Sighting} from '../../../../src/autopilot/core/settings/update.js'
-import {applyMinAgeToEach} from '../../../../src/autopilot/updates/age.js'
 import {ageImages} from '../../../../src/autopilot/platforms/docker/updates/image-age.js'
+import {applyMinAgeToEach} from '../../../../src/autopilot/updates/age.js'
 import {readPackages} from '../../../../src/autopilot/updates/package-report.js'
 
 const RULE = {now: 0, minAgeMs: 3, securityMinAgeMs: 0, sightings: []}

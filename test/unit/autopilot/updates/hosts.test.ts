@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-import type {ScriptUpdate} from '../../../../src/autopilot/core/settings/update.js'
-import {systemClock} from '../../../../src/domain/time/clock.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
+import type {ScriptUpdate} from '../../../../src/autopilot/core/settings/update.js'
 import {hostUpdater} from '../../../../src/autopilot/updates/hosts.js'
+import {systemClock} from '../../../../src/domain/time/clock.js'
 
 const UPDATE: ScriptUpdate = {strategy: 'script', command: ['true'], undo: ['true'], restart: false, snapshot: true}
 const RUNS = ['20260103-000000-aaaa', '20260102-000000-aaaa', '20260101-000000-aaaa']

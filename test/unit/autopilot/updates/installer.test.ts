@@ -1,10 +1,10 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
-import {failure, type Failure} from '../../../../src/domain/failure.js'
-import {parseScriptHeader} from '../../../../src/domain/shell/script-name.js'
 import type {Program, Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {hostUpdater} from '../../../../src/autopilot/updates/hosts.js'
 import {ProgramInstaller} from '../../../../src/autopilot/updates/installer.js'
+import {failure, type Failure} from '../../../../src/domain/failure.js'
+import {parseScriptHeader} from '../../../../src/domain/shell/script-name.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 // The name of the service belongs to it: another one may be updated on the same host by the same run.

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {NodeUpgrades, type UpgradingNodes} from '../../../../src/autopilot/updates/nodes/runs.js'
-import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {RULES, upgradeTrials} from '../../../helpers/updates/upgrade-trials.js'
 
 describe('upgrades of random clusters', () => {

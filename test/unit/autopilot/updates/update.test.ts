@@ -1,10 +1,8 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
-import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
-import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
-import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
+import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {
   AvailableUpdate,
@@ -12,10 +10,12 @@ import type {
   UpdateSettings,
   RollbackPoint,
 } from '../../../../src/autopilot/core/settings/update.js'
+import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
+import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
+import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {previewUpdate} from '../../../../src/autopilot/updates/preview.js'
 import {RollbackRuns} from '../../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns, type UpdateOptions} from '../../../../src/autopilot/updates/update.js'
-import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {fail, failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'

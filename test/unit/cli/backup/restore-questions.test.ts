@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {restoreQuestions} from '../../../../src/cli/backup/restore-questions.js'
-import type {Backup} from '../../../../src/domain/backup/backup.js'
 import type {Answers} from '../../../../src/cli/terminal/questions.js'
+import type {Backup} from '../../../../src/domain/backup/backup.js'
 
 const backup = (volume: string, time: string, guest?: string): Backup => ({
   volume,

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {ContainerOptions} from '../../../../src/cli/create/container-options.js'
 import {containerRequest, mergeContainerOptions} from '../../../../src/cli/create/container.js'
 import type {InputEnvironment} from '../../../../src/cli/create/description.js'

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {Readable} from 'node:stream'
+import {expect} from 'chai'
 import {parse} from 'yaml'
 import * as z from 'zod'
-
 import {containerSpec} from '../../../../src/cli/create/container-options.js'
 import {readGuestSpecs} from '../../../../src/cli/create/description-file.js'
 import {vmSpec} from '../../../../src/cli/create/vm-options.js'

@@ -1,10 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {Readable} from 'node:stream'
+import {expect} from 'chai'
 import * as z from 'zod/mini'
-
 import {readGuestSpecs, specField} from '../../../../src/cli/create/description-file.js'
 import {guestOptions} from '../../../../src/cli/create/guest-options.js'
 import {toFileFields} from '../../../../src/cli/create/options.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {fieldNames} from '../../../../src/cli/create/options.js'
 
 describe('names of options in errors', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {creationQuestions, savedDefaults} from '../../../../src/cli/create/questions.js'
 import type {WizardContext} from '../../../../src/cli/create/wizard-context.js'
 import type {Answers, Choice, Question} from '../../../../src/cli/terminal/questions.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {typedGuest} from '../../../../src/cli/create/guest-options.js'
 import {vmOptions, type VmOptions} from '../../../../src/cli/create/vm-options.js'
 import {mergeVmOptions, vmRequest, type VmInputEnvironment} from '../../../../src/cli/create/vm.js'

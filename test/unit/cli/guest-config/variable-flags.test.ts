@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {Readable} from 'node:stream'
-
+import {expect} from 'chai'
 import {withVariables, type VariableFlags} from '../../../../src/cli/guest-config/variable-flags.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {redactVariables} from '../../../../src/domain/text/redact.js'

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {SshConfigFile} from '../../../../src/cli/guest/ssh-config-file.js'
 
 describe('the file of ssh-config --to', () => {

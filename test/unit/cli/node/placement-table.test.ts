@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {placementTable} from '../../../../src/cli/node/placement-table.js'
 
 describe('the table of a placement', () => {

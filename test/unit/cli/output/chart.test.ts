@@ -1,7 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
-
+import {expect} from 'chai'
 import {chartSvg} from '../../../../src/cli/output/chart-file.js'
 import {compareCharts, figureLines, timeLabel, type Figure, type Point} from '../../../../src/cli/output/chart.js'
 import {asPercent} from '../../../../src/cli/output/human.js'

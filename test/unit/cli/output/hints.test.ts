@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {Hints} from '../../../../src/cli/output/hints.js'
 import {homelab, prose, runOn} from '../../../../src/domain/text/advice.js'
 import {plain} from '../../../helpers/cli/plain.js'

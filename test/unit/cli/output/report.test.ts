@@ -3,8 +3,8 @@ import {reportFailure, reportLine} from '../../../../src/cli/output/report.js'
 import {exitCodeOfResults, failedText, summarizeResults} from '../../../../src/cli/output/results.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {failure} from '../../../../src/domain/failure.js'
-import type {TargetResult} from '../../../../src/services/operation/fan-out.js'
 import {homelab, prose} from '../../../../src/domain/text/advice.js'
+import type {TargetResult} from '../../../../src/services/operation/fan-out.js'
 
 const UPID = 'UPID:pve1:1:'
 

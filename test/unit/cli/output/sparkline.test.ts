@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {isAsciiOnly, resample, sparkline} from '../../../../src/cli/output/sparkline.js'
 
 const GAP = undefined

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import {render, type RenderOptions} from '../../../../src/cli/output/render.js'
 import {wrapProse} from '../../../../src/cli/output/wrap.js'
-import {runCommand} from '../../../helpers/cli/run-command.js'
 import {homelab, prose} from '../../../../src/domain/text/advice.js'
+import {runCommand} from '../../../helpers/cli/run-command.js'
 
 describe('suggested commands in the output', () => {
   const command = homelab`proxmox vm start ${'my db'}`

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {browserCommand, openBrowser} from '../../../../src/cli/process/browser.js'
 
 describe('the browser', () => {

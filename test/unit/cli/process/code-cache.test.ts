@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-
+import {expect} from 'chai'
 import {CodeCache} from '../../../../src/cli/process/code-cache.js'
 
 const CACHED_FILE = `digest-${process.version}-${process.arch}`

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {editText} from '../../../../src/cli/process/editor.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'

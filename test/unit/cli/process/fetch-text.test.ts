@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {textFetcher} from '../../../../src/cli/process/fetch-text.js'
 import {authority, selfSigned, type TestAuthority} from '../../../helpers/network/certificate.js'
 import {httpsServer, type Handler, type TestServer} from '../../../helpers/network/https-server.js'

@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Readable} from 'node:stream'
-
+import {expect} from 'chai'
 import {localSink, localSource} from '../../../../src/cli/process/local-file.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {once} from 'node:events'
 import type {AddressInfo} from 'node:net'
+import {expect} from 'chai'
 import {networkProbe} from '../../../../src/cli/process/network-probe.js'
 import {REDIRECT_CASES, redirectingServer} from '../../../helpers/network/redirect-cases.js'
 

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import http from 'node:http'
 import https from 'node:https'
 import net, {type AddressInfo} from 'node:net'
-
+import {expect} from 'chai'
 import {networkProbe} from '../../../../src/cli/process/network-probe.js'
 import {makeCertificate} from '../../../../src/simulator/http/certificate.js'
 

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {PassThrough} from 'node:stream'
-
+import {expect} from 'chai'
 import {processStreams} from '../../../../src/cli/process/raw-streams.js'
 
 type Name = 'stderr' | 'stdin' | 'stdout'

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import {Readable} from 'node:stream'
-import {runProcess, type ProcessPlan} from '../../../../src/cli/process/run.js'
+import {expect} from 'chai'
 import {readBytes} from '../../../../src/cli/process/read-file.js'
+import {runProcess, type ProcessPlan} from '../../../../src/cli/process/run.js'
 import {processRuntime, type Runtime} from '../../../../src/cli/process/runtime.js'
 
 describe('local programs', () => {

@@ -1,9 +1,9 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import sinon from 'sinon'
 import {Readable} from 'node:stream'
+import {expect} from 'chai'
+import sinon from 'sinon'
 import {processRuntime, type Runtime} from '../../../../src/cli/process/runtime.js'
 import {keysFromUrl, readSshKeys} from '../../../../src/cli/process/ssh-keys.js'
 

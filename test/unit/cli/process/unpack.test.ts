@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import {buffer} from 'node:stream/consumers'
 import {gzipSync} from 'node:zlib'
+import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {imageReader} from '../../../../src/cli/process/image-reader.js'
 import {unpackerFor, type Chunks} from '../../../../src/cli/process/unpack.js'
 import {parseUnresolvedImage, type PublishedImage} from '../../../../src/domain/file/published-image.js'

@@ -1,14 +1,14 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
+import type {InputStream, Runtime} from '../../../../src/cli/process/runtime.js'
 import {
   PIECE_BYTES,
   uploadSource,
   type SourceOptions,
   type UploadSource,
 } from '../../../../src/cli/process/upload-source.js'
-import type {InputStream, Runtime} from '../../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 describe('uploads from stdin', () => {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {snapshotColumns, snapshotRows, snapshotTree} from '../../../../src/cli/snapshot/table.js'
 import {renderTable} from '../../../../src/cli/output/table.js'
+import {snapshotColumns, snapshotRows, snapshotTree} from '../../../../src/cli/snapshot/table.js'
 import type {GuestSnapshots} from '../../../../src/services/snapshot/snapshots.js'
 
 const base = {ram: false, automatic: false}

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {changeText, settingsFrom} from '../../../../src/cli/storage/set-input.js'
 import type {StorageDefinition} from '../../../../src/domain/storage/definition.js'
 

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
+import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {createProgress} from '../../../../src/cli/terminal/progress.js'
 import {createPrompt} from '../../../../src/cli/terminal/prompt.js'
-import type {Runtime} from '../../../../src/cli/process/runtime.js'
 
 function fakeRuntime(stderr: {isTTY: boolean; columns?: number}): {runtime: Runtime; written: string[]} {
   const written: string[] = []

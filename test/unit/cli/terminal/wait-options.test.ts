@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
-import {ConnectionNotes, waitOptionsFrom} from '../../../../src/cli/terminal/wait-options.js'
-import {Interruption} from '../../../../src/cli/terminal/interruption.js'
-import {failure} from '../../../../src/domain/failure.js'
 import {Hints} from '../../../../src/cli/output/hints.js'
+import {Interruption} from '../../../../src/cli/terminal/interruption.js'
+import {ConnectionNotes, waitOptionsFrom} from '../../../../src/cli/terminal/wait-options.js'
+import {failure} from '../../../../src/domain/failure.js'
 
 describe('ConnectionNotes', () => {
   const lost = failure('unreachable', 'no answer in time')

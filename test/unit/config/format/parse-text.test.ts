@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseText} from '../../../../src/config/format/parse-text.js'
 
 const folders = {file: '/etc/homelab/config.yaml', home: '/home/me'}

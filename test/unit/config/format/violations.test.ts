@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import * as z from 'zod/mini'
-
 import {violationsOf} from '../../../../src/config/format/violations.js'
 
 const firmware = z.enum(['bios', 'uefi'])

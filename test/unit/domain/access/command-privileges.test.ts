@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseCommandLine} from '../../../../src/domain/access/command-line.js'
 import {
   grantsFor,

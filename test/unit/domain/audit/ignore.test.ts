@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {warning} from '../../../../src/domain/audit/finding.js'
 import {ignoreRuleText, isIgnored, parseIgnoreRule, ruleFor} from '../../../../src/domain/audit/ignore.js'
 

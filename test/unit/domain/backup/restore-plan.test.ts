@@ -1,7 +1,5 @@
 import {expect} from 'chai'
-
 import {parseStorageMap, planRestore, type RestoreTarget} from '../../../../src/domain/backup/restore-plan.js'
-
 import type {GuestType} from '../../../../src/domain/guest.js'
 
 const container = {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {keepsLess, lostBackups, retentionIn, withRules} from '../../../../src/domain/backup/retention-change.js'
 import type {Retention, RetentionMark} from '../../../../src/domain/backup/retention.js'
 

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {
   decideRetention,
   formatRetention,

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {isSafetyCopy, safetyCopyNotes} from '../../../../src/domain/backup/safety-copy.js'
 
 const file = (vmid: number, type = 'qemu') => `nas:backup/vzdump-${type}-${vmid}-2026_01_02-03_04_05.vma.zst`

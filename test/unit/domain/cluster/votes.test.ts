@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {deviceVotes, keepsQuorum} from '../../../../src/domain/cluster/votes.js'
 
 describe('votes', () => {

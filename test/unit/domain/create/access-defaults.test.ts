@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {cloneDefaults} from '../../../../src/domain/create/access-defaults.js'
 
 const KEY = {file: '~/.ssh/id_rsa.pub', keys: ['ssh-rsa AAAA']}

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
 import {cloneObstacle, type CloneFacts} from '../../../../src/domain/create/clone-check.js'
 import type {Guest} from '../../../../src/domain/guest.js'

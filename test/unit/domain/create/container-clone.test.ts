@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checkContainerClone, containerCloneOptions} from '../../../../src/domain/create/container-clone.js'
 import type {ContainerSetup} from '../../../../src/domain/create/container-setup.js'
 import type {CreationDefaults} from '../../../../src/domain/create/defaults.js'

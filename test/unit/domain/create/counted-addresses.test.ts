@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {countUpCloudInit, countUpNic} from '../../../../src/domain/create/counted-addresses.js'
 
 describe('static addresses with --count', () => {

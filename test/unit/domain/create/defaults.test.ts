@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {creationOn} from '../../../../src/domain/create/defaults.js'
 
 describe('the values of a new guest', () => {

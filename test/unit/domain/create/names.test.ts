@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checkNewNames, numberedNames} from '../../../../src/domain/create/names.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 

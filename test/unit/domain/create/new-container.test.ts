@@ -1,9 +1,6 @@
 import {expect} from 'chai'
-
 import {timeZoneValue, type ContainerSetup} from '../../../../src/domain/create/container-setup.js'
 import type {CreationDefaults} from '../../../../src/domain/create/defaults.js'
-import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
-import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {
   containerBridges,
   containerRootOptions,
@@ -11,6 +8,8 @@ import {
   needsDefaultStorage,
   newContainerOptions,
 } from '../../../../src/domain/create/new-container.js'
+import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
 
 const GIB = 2 ** 30

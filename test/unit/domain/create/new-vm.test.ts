@@ -1,7 +1,4 @@
 import {expect} from 'chai'
-
-import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
-import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {
   checkNewVm,
   needsStorage,
@@ -9,6 +6,8 @@ import {
   storageNeeds,
   type NewVmInput,
 } from '../../../../src/domain/create/new-vm.js'
+import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
 
 const GIB = 2 ** 30

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checkClone, cloneOptions, type CloneChanges} from '../../../../src/domain/create/vm-clone.js'
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec} from '../../../../src/domain/device/net-spec.js'

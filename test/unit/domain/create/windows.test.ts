@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {lacksDrivers, windowsNotes, windowsOn} from '../../../../src/domain/create/windows.js'
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 

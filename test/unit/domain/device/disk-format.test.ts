@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {withDiskFormats} from '../../../../src/domain/device/disk-format.js'
 
 const storages = [

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {newSize, parseNewSize} from '../../../../src/domain/device/disk-rules.js'
 import type {GuestDisk} from '../../../../src/domain/device/disks.js'
 import type {Guest} from '../../../../src/domain/guest.js'

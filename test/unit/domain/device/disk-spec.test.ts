@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checkBus, diskValue, parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 
 const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>

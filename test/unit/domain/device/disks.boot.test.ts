@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {bootDisk} from '../../../../src/domain/device/disks.js'
 
 describe('boot disk', () => {

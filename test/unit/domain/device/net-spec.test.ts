@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {netValue, parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 
 const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-
+import {netValue} from '../../../../src/domain/device/net-spec.js'
 import {
   freeInterface,
   freeNic,
@@ -11,7 +11,6 @@ import {
 } from '../../../../src/domain/device/nics.js'
 import type {GuestSettings} from '../../../../src/domain/guest-config/pending.js'
 import type {Guest} from '../../../../src/domain/guest.js'
-import {netValue} from '../../../../src/domain/device/net-spec.js'
 
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 

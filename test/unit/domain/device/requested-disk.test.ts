@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {readRequestedDisk, type RequestedDisk} from '../../../../src/domain/device/requested-disk.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {readDisk} from '../../../../src/domain/device/disks.js'
 import {fullFileSystems} from '../../../../src/domain/doctor/file-system-rules.js'
 import {GIB} from '../../../../src/domain/units.js'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {replicationFindings} from '../../../../src/domain/doctor/replication-rules.js'
 import type {Diagnosis} from '../../../../src/domain/doctor/finding.js'
 import {cephFindings, physicalDiskFindings, poolFindings} from '../../../../src/domain/doctor/hardware-rules.js'
+import {replicationFindings} from '../../../../src/domain/doctor/replication-rules.js'
 import type {DiskCondition, PhysicalDisk} from '../../../../src/domain/node/physical-disk.js'
 import {Advice} from '../../../../src/domain/text/advice.js'
 import {plain} from '../../../helpers/cli/plain.js'

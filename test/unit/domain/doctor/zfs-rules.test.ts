@@ -1,8 +1,7 @@
 import {expect} from 'chai'
-
 import {explains, fullPoolFinding, fullPools, zfsErrorFindings} from '../../../../src/domain/doctor/zfs-rules.js'
-import {GIB} from '../../../../src/domain/units.js'
 import {Advice} from '../../../../src/domain/text/advice.js'
+import {GIB} from '../../../../src/domain/units.js'
 
 const onNode = (line: string) => new Advice([line])
 const TANK = {name: 'tank', node: 'pve1', health: 'ONLINE'}

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Parameters} from '../../../../src/domain/entry/kind.js'
 import {canLockOut} from '../../../../src/domain/entry/lockout.js'
 import {ALIAS, FIREWALL_OPTIONS, IP_SET_MEMBER, RULE} from '../../../../src/domain/entry/network.js'

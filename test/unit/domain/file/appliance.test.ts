@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {applianceName, findAppliances, findAppliancesByNode} from '../../../../src/domain/file/appliance.js'
 import type {ClusterNode} from '../../../../src/domain/node/node.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checksumIn} from '../../../../src/domain/file/checksum-file.js'
 
 const SHA256 = 'a'.repeat(64)

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {cloudInitVerdict} from '../../../../src/domain/guest-config/cloud-init-status.js'
 
 const RECENT = (status: string, extended: string, errors = 'errors: []') =>

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {readConfigValue, sameConfigValue, wireValue} from '../../../../src/domain/guest-config/config.js'
 
 describe('values of a configuration', () => {

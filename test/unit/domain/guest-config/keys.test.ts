@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
+import {expect} from 'chai'
 import * as access from '../../../../src/domain/entry/access.js'
 import * as cluster from '../../../../src/domain/entry/cluster.js'
 import type {EntryKind} from '../../../../src/domain/entry/kind.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {rootOnlyOptions} from '../../../../src/domain/guest-config/root-options.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
 import {uuidFrom} from '../../../../src/domain/text/uuid.js'

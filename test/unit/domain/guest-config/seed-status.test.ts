@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {errorsInResult, errorsOnConsole} from '../../../../src/domain/guest-config/seed-status.js'
 
 const line = (status: string) => `homelab: first boot: ${status}\n`

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseStartup, startupGroups, type Startup} from '../../../../src/domain/guest-config/startup-order.js'
 
 describe('startup order', () => {

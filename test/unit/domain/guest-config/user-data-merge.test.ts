@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {parse} from 'yaml'
-
 import {withLoginUser} from '../../../../src/domain/guest-config/user-data-accounts.js'
 import {mergeUserData} from '../../../../src/domain/guest-config/user-data-merge.js'
 import {userDataWarnings} from '../../../../src/domain/guest-config/user-data-warnings.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {cloudInitErrors} from '../../../../src/domain/guest-config/seed-scripts.js'
 import {statusScript} from '../../../../src/domain/guest-config/seed-status.js'
 import {seedImage} from '../../../../src/domain/guest-config/seed.js'

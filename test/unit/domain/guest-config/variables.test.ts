@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {differingVariables, mergeVariables, variableNames} from '../../../../src/domain/guest-config/variables.js'
 
 describe('container variables', () => {

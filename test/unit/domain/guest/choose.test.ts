@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import {parseSelector} from '../../../../src/domain/guest/choose.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {writableFileSystems} from '../../../../src/domain/guest/file-systems.js'
 
 const ROOT = {name: 'sda1', mountpoint: '/', type: 'ext4', usedBytes: 25, totalBytes: 100, disks: []}

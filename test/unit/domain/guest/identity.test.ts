@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {isBackupOf, isSameGuest} from '../../../../src/domain/guest/identity.js'
 
 const nic = (end: string) => `virtio=BC:24:11:00:00:${end},bridge=vmbr0`

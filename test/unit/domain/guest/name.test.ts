@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checkGuestName} from '../../../../src/domain/guest/name.js'
 
 describe('guest names', () => {

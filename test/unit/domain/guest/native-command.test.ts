@@ -1,9 +1,8 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
-
+import {expect} from 'chai'
 import {guestCommand, nativeScript, pveshCommand} from '../../../../src/domain/guest/native-command.js'
-import {shellWord} from '../../../../src/domain/text/shell-words.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
+import {shellWord} from '../../../../src/domain/text/shell-words.js'
 
 describe('native commands', () => {
   it('prints a qm or pct command for a guest', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {CurrentGuestStatus} from '../../../../src/domain/guest/current-status.js'
 import {
   checkConditions,

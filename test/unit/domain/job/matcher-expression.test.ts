@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {compactExpression, matchExpression, type Match} from '../../../../src/domain/job/matcher-expression.js'
 
 const FIELDS = new Map([['type', 'vzdump']])

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {openSteps, originsOf, stepsToResume, type DrainStep} from '../../../../src/domain/migration/journal.js'
 
 const SHUTDOWN = {action: 'shutdown', vmid: 1, type: 'qemu'} as const

@@ -1,21 +1,20 @@
 import {expect} from 'chai'
-
 import {planObstacles} from '../../../../src/domain/migration/check.js'
+import {planDrain} from '../../../../src/domain/migration/drain.js'
 import {explainGuest} from '../../../../src/domain/migration/explain.js'
-import {guestNeeds} from '../../../../src/domain/placement/needs.js'
-import {PLACEMENT_POLICY} from '../../../../src/domain/placement/reach.js'
-import {NO_HA_RULES, type HaRules} from '../../../../src/domain/placement/ha-rules.js'
+import type {DrainStep} from '../../../../src/domain/migration/journal.js'
 import {planMoves, type MoveOptions} from '../../../../src/domain/migration/plan.js'
-import {placementReason} from '../../../../src/domain/placement/placement.js'
+import {haReturns, planReturn} from '../../../../src/domain/migration/return.js'
 import {
   runningMemory,
   type PlacementFacts,
   type PlacementGuest,
   type PlacementNode,
 } from '../../../../src/domain/placement/facts.js'
-import {planDrain} from '../../../../src/domain/migration/drain.js'
-import type {DrainStep} from '../../../../src/domain/migration/journal.js'
-import {haReturns, planReturn} from '../../../../src/domain/migration/return.js'
+import {NO_HA_RULES, type HaRules} from '../../../../src/domain/placement/ha-rules.js'
+import {guestNeeds} from '../../../../src/domain/placement/needs.js'
+import {placementReason} from '../../../../src/domain/placement/placement.js'
+import {PLACEMENT_POLICY} from '../../../../src/domain/placement/reach.js'
 
 const GIB = 2 ** 30
 

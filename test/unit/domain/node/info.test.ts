@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {clockOffset} from '../../../../src/domain/node/info.js'
 
 describe('the offset of a clock', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {requiredCpuLevel} from '../../../../src/domain/placement/cpu-level.js'
 
 describe('CPU levels', () => {

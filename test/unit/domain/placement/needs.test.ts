@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {cloneNeeds, guestNeeds, namedNeeds} from '../../../../src/domain/placement/needs.js'
 
 const GIB = 1024 ** 3

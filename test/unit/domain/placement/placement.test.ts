@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import type {ClusterNode} from '../../../../src/domain/node/node.js'

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-
+import {reservedSpaceOn, withPlanned} from '../../../../src/domain/placement/planned-guest.js'
 import {
   freeShare,
   findSimilarGuests,
@@ -7,7 +7,6 @@ import {
   readable,
   calculateScore,
 } from '../../../../src/domain/placement/score.js'
-import {reservedSpaceOn, withPlanned} from '../../../../src/domain/placement/planned-guest.js'
 
 const guest = (vmid: number, name: string, tags: readonly string[] = [], template = false) => ({
   vmid,

@@ -1,7 +1,6 @@
 import fs from 'node:fs'
-
 import {expect} from 'chai'
-
+import {okAsync} from 'neverthrow'
 import type {Guest, GuestType} from '../../../../src/domain/guest.js'
 import {numbersAsText} from '../../../../src/domain/resource/fields.js'
 import {desiredFrom, mistakesIn, schemaOf, toDocument} from '../../../../src/domain/resource/format.js'
@@ -13,7 +12,6 @@ import type {Pve} from '../../../../src/repositories/pve.js'
 import {ReleaseSchema, ClusterReader} from '../../../../src/repositories/resource/reader.js'
 import {guestComparer, readState} from '../../../../src/services/resource/guest/read.js'
 import {kindOf} from '../../../../src/services/resource/stages.js'
-import {okAsync} from 'neverthrow'
 
 interface Recorded {
   readonly type: GuestType

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseInitState} from '../../../../src/domain/restore-test/init-state.js'
 
 describe("the state of a container's init", () => {

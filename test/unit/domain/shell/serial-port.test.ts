@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {serialPortIn} from '../../../../src/domain/shell/serial-port.js'
 
 describe('the serial port of a console', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {beforeKey, nameOfEscapeKey, parseEscapeKey} from '../../../../src/domain/shell/terminal.js'
 
 describe('the key that leaves a console', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {describeStorage} from '../../../../src/domain/storage/affinity.js'
 import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 

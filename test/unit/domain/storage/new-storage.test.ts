@@ -1,12 +1,11 @@
 import {expect} from 'chai'
-
+import type {StorageDefinition} from '../../../../src/domain/storage/definition.js'
 import {
   checkNewStorage,
   matchesDefinition,
   matchesStorageValue,
   type StorageValues,
 } from '../../../../src/domain/storage/new-storage.js'
-import type {StorageDefinition} from '../../../../src/domain/storage/definition.js'
 import {STORAGE_TYPES, storageTypeOf, type StorageTypeName} from '../../../../src/domain/storage/types.js'
 import {optionKind} from '../../../../src/simulator/storage/options.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {carriedOver, checkRebuildable} from '../../../../src/domain/template/carry-over.js'
 
 const old = {

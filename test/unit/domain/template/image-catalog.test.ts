@@ -1,6 +1,7 @@
 import {expect} from 'chai'
-
+import {OS_TYPES} from '../../../../src/domain/create/vm-hardware.js'
 import {importName} from '../../../../src/domain/file/image.js'
+import {checkGuestName} from '../../../../src/domain/guest/name.js'
 import {
   endOfLifeWarnings,
   imageCatalog,
@@ -9,8 +10,6 @@ import {
   type CloudImage,
 } from '../../../../src/domain/template/image-catalog.js'
 import {loginUser} from '../../../../src/domain/template/login-user.js'
-import {checkGuestName} from '../../../../src/domain/guest/name.js'
-import {OS_TYPES} from '../../../../src/domain/create/vm-hardware.js'
 import {plain} from '../../../helpers/cli/plain.js'
 
 const own: CloudImage = {

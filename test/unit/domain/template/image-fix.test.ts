@@ -3,7 +3,6 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-
 import {imageFixOf} from '../../../../src/domain/template/image-fix.js'
 
 describe('the network fix for Ubuntu 26.04', () => {

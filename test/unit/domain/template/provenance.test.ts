@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {readProvenance, withProvenance, type Provenance} from '../../../../src/domain/template/provenance.js'
 
 const provenance: Provenance = {

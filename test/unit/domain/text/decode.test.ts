@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {decodeText} from '../../../../src/domain/text/decode.js'
 
 const TEXT = 'Grüße\nzwei\n'

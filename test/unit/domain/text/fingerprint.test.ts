@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {normalizeEndpoint, normalizeFingerprint} from '../../../../src/domain/text/fingerprint.js'
 
 describe('normalizeEndpoint', () => {

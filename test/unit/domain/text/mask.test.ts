@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {maskSavedConfig} from '../../../../src/domain/backup/saved-config.js'
 import {documentDifferences} from '../../../../src/domain/resource/differences.js'
 import {MASK} from '../../../../src/domain/text/mask.js'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {naturalOrder} from '../../../../src/domain/text/natural-order.js'
 
 describe('natural order', () => {

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {inspect} from 'node:util'
-
+import {expect} from 'chai'
 import {isSecretParameter, redact} from '../../../../src/domain/text/redact.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
 

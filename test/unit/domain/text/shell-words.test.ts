@@ -1,6 +1,6 @@
+import {spawnSync} from 'node:child_process'
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {spawnSync} from 'node:child_process'
 import {agentCommand, isPlainWord, shellLine} from '../../../../src/domain/text/shell-words.js'
 
 const odd = [

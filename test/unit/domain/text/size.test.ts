@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {formatSize, parseSize} from '../../../../src/domain/text/size.js'
 
 describe('size', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {splitCommand} from '../../../../src/domain/text/split-command.js'
 
 describe('splitting a command line', () => {

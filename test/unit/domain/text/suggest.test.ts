@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {closest} from '../../../../src/domain/text/suggest.js'
 
 describe('suggestions', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {homelab, prose, runOn} from '../../../../src/domain/text/advice.js'
 import {jsonOutput} from '../../../../src/domain/text/suggestions.js'
 

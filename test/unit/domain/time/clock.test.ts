@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {systemClock} from '../../../../src/domain/time/clock.js'
 
 describe('the system clock', () => {

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {formatDuration, parseDuration} from '../../../../src/domain/time/duration.js'
 
 describe('duration', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {formatTime, formatTimeWithZone} from '../../../../src/domain/time/format.js'
 import {parseMoment} from '../../../../src/domain/time/moment.js'
 

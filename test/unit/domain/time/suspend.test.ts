@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {awakeTime, systemClock} from '../../../../src/domain/time/clock.js'
 import {suspendCounter} from '../../../../src/domain/time/suspend.js'
 import {withTimeLimit} from '../../../../src/domain/time/time-limit.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {isoWeekOf} from '../../../../src/domain/time/zone.js'
 
 describe('ISO weeks', () => {

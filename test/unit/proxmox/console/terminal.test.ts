@@ -1,11 +1,10 @@
-import {expect} from 'chai'
 import {EventEmitter, once} from 'node:events'
-import https from 'node:https'
 import type {IncomingMessage} from 'node:http'
+import https from 'node:https'
 import type {AddressInfo, Socket} from 'node:net'
+import {expect} from 'chai'
 import sinon from 'sinon'
 import {WebSocketServer, type WebSocket} from 'ws'
-
 import {Secret} from '../../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../../src/proxmox/connection.js'
 import type {TerminalOptions} from '../../../../src/proxmox/console/terminal.js'

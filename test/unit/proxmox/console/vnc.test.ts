@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {Secret} from '../../../../src/domain/text/secret.js'
 import {captureScreen} from '../../../../src/proxmox/console/vnc.js'
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {Secret} from '../../../../src/domain/text/secret.js'
 import {refusedOptions} from '../../../../src/repositories/guest/refused-options.js'
 

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {proxmoxApi} from 'proxmox-api'
-
 import {PhysicalDiskRepository} from '../../../../src/repositories/node/disks.js'
 
 describe('disks of nodes', () => {

@@ -2,12 +2,12 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import type {Backup} from '../../../../src/domain/backup/backup.js'
 import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
+import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
 import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 
 const GIB = 2 ** 30
 const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync} from 'neverthrow'
-
 import type {Backup} from '../../../../src/domain/backup/backup.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest, GuestType} from '../../../../src/domain/guest.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {remarksOn} from '../../../../src/services/cluster/health.js'
 import type {ClusterOverview} from '../../../../src/services/cluster/status.js'
 

@@ -1,10 +1,9 @@
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {failure} from '../../../../src/domain/failure.js'
 import {PoolRepository} from '../../../../src/repositories/cluster/pools.js'
 import {PoolService} from '../../../../src/services/cluster/pools.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('pools', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import {findTemplate} from '../../../../src/services/create/find-template.js'
 

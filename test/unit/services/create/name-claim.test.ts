@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'

@@ -1,14 +1,13 @@
 import {expect} from 'chai'
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {NewGuestRepository, GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {createTask, NewGuestService, type NewGuestRequest} from '../../../../src/services/create/submit.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
 
 const taken = failure('vmid-conflict', 'taken')
 const lost = failure('outcome-unknown', 'lost')

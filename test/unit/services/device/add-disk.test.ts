@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'

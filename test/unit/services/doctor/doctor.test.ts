@@ -1,7 +1,6 @@
+import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
-import {setTimeout as sleep} from 'node:timers/promises'
-
 import type {AuditCode} from '../../../../src/domain/audit/codes.js'
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'

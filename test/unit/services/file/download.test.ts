@@ -1,10 +1,9 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
-import {DownloadRepository} from '../../../../src/repositories/storage/files.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
+import {DownloadRepository} from '../../../../src/repositories/storage/files.js'
 import {FileTransfers} from '../../../../src/services/file/arrival.js'
 import {FileDownloadService, type UrlRequest} from '../../../../src/services/file/download.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
@@ -8,10 +7,10 @@ import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {VolumeFileRepository} from '../../../../src/repositories/storage/files.js'
 import {FileTransfers} from '../../../../src/services/file/arrival.js'
 import {FileUploadService, type UploadRequest} from '../../../../src/services/file/upload.js'
-import type {ApplyOptions} from '../../../../src/services/operation/plan.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import type {ApplyOptions} from '../../../../src/services/operation/plan.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const BYTES = Buffer.from('0123456789')

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
+import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {CloudInitService} from '../../../../src/services/guest-config/cloud-init.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {AccessRepository} from '../../../../src/repositories/access/access.js'
 
 describe('CloudInitService', () => {
   const serviceOn = (version: string) =>

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
-import {addressesOfMany, type AddressService, type GuestAddresses} from '../../../../src/services/guest/addresses.js'
-
 import type {Guest} from '../../../../src/domain/guest.js'
+import {addressesOfMany, type AddressService, type GuestAddresses} from '../../../../src/services/guest/addresses.js'
 
 const guest = (vmid: number, node: string, status: Guest['status'] = 'running'): Guest => ({
   vmid,

@@ -2,12 +2,12 @@ import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {GuestInterface} from '../../../../src/domain/guest/address.js'
+import {AddressRepository} from '../../../../src/repositories/guest/agent.js'
+import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {AddressService} from '../../../../src/services/guest/addresses.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
-import {AddressRepository} from '../../../../src/repositories/guest/agent.js'
-import {ReleaseGate} from '../../../../src/services/access/release.js'
 
 const vm = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1'} as const
 const container = {vmid: 201, name: 'dns', type: 'lxc', node: 'pve1'} as const

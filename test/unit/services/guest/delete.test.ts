@@ -1,10 +1,9 @@
+import {setImmediate} from 'node:timers/promises'
 import {expect} from 'chai'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
-import {setImmediate} from 'node:timers/promises'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
-import type {Guest} from '../../../../src/domain/guest.js'
 import type {VolumeFile} from '../../../../src/domain/file/file.js'
+import type {Guest} from '../../../../src/domain/guest.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'

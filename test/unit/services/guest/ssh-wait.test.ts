@@ -7,8 +7,8 @@ import {AddressService} from '../../../../src/services/guest/addresses.js'
 import {ProbeService} from '../../../../src/services/guest/probe.js'
 import {SshWaitService} from '../../../../src/services/guest/ssh-wait.js'
 import {GuestProbe} from '../../../../src/services/guest/wait-checks.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const NEVER = Infinity
 const VM = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1'} as const

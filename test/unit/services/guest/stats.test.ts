@@ -1,11 +1,10 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../../../src/domain/guest/current-status.js'
+import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {StatsService} from '../../../../src/services/guest/stats.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}
 const RUNNING: CurrentGuestStatus = {

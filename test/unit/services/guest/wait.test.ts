@@ -1,18 +1,17 @@
 import {expect} from 'chai'
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {GuestAddress} from '../../../../src/domain/guest/address.js'
 import type {CurrentGuestStatus} from '../../../../src/domain/guest/current-status.js'
-import {parseWaitCondition} from '../../../../src/domain/guest/wait-condition.js'
 import type {NetworkProbe, ProbeResult} from '../../../../src/domain/guest/network-probe.js'
-import type {WaitOptions} from '../../../../src/services/operation/wait-options.js'
-import {WaitService} from '../../../../src/services/guest/wait.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
-import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {GuestProbe} from '../../../../src/services/guest/wait-checks.js'
+import {parseWaitCondition} from '../../../../src/domain/guest/wait-condition.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {GuestProbe} from '../../../../src/services/guest/wait-checks.js'
+import {WaitService} from '../../../../src/services/guest/wait.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import type {WaitOptions} from '../../../../src/services/operation/wait-options.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const MINUTE = 60_000
 const vm = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1'} as const

@@ -1,6 +1,6 @@
+import fs from 'node:fs'
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
-import fs from 'node:fs'
 import {proxmoxApi} from 'proxmox-api'
 import {runFaults} from '../../../../src/domain/audit/runs.js'
 import {readBackupLog} from '../../../../src/domain/backup/log.js'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import type {BackupJob} from '../../../../src/domain/job/job.js'
 import type {Guest} from '../../../../src/domain/guest.js'
+import type {BackupJob} from '../../../../src/domain/job/job.js'
 import {jobRunPlan} from '../../../../src/services/job/run.js'
 
 const guest = (vmid: number, node: string): Guest => ({

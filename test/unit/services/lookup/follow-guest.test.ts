@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {followingMigration} from '../../../../src/services/lookup/follow-guest.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Guest} from '../../../../src/domain/guest.js'
 import {resolveGuest} from '../../../../src/services/lookup/guests.js'
 import {plain} from '../../../helpers/cli/plain.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {drainTrials} from '../../../helpers/placement/drain-trials.js'
 
 describe('drains that are killed at random points', () => {

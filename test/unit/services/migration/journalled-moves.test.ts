@@ -1,13 +1,12 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-
 import type {DrainJournal} from '../../../../src/domain/migration/journal.js'
 import {PLACEMENT_POLICY} from '../../../../src/domain/placement/reach.js'
 import {JournalKeeper} from '../../../../src/services/migration/journal.js'
 import {JournalledMoves, type JournalledMove} from '../../../../src/services/migration/journalled-moves.js'
-import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {MigrateService} from '../../../../src/services/migration/migrate.js'
 import {DrainWatch} from '../../../../src/services/migration/watch.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const GIB = 2 ** 30
 

@@ -1,16 +1,15 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
-
 import type {Guest} from '../../../../src/domain/guest.js'
+import {HaRepository} from '../../../../src/repositories/cluster/ha.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {MigrateRepository} from '../../../../src/repositories/guest/migrate.js'
-import {HaRepository} from '../../../../src/repositories/cluster/ha.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {MigrateService} from '../../../../src/services/migration/migrate.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const container: Guest = {...vm, type: 'lxc'}

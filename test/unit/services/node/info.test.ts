@@ -1,13 +1,12 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
-
 import {NodeInfoRepository} from '../../../../src/repositories/node/info.js'
 import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {NodeInfoService} from '../../../../src/services/node/info.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DAY_MS = 24 * 60 * 60 * 1000
 

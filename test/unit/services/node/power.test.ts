@@ -1,17 +1,16 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
-
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
-import {failure, type Failure} from '../../../../src/domain/failure.js'
-import type {DrainJournal} from '../../../../src/domain/migration/journal.js'
-import type {Guest} from '../../../../src/domain/guest.js'
 import type {QuorumDevice} from '../../../../src/domain/cluster/votes.js'
-import {isNewBoot, NodePowerService} from '../../../../src/services/node/power.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
-import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {failure, type Failure} from '../../../../src/domain/failure.js'
+import type {Guest} from '../../../../src/domain/guest.js'
+import type {DrainJournal} from '../../../../src/domain/migration/journal.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {NodeRepository, NodePowerRepository} from '../../../../src/repositories/node/nodes.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {isNewBoot, NodePowerService} from '../../../../src/services/node/power.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 interface AppEnvironment {
   readonly device?: QuorumDevice

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {NodeLimit} from '../../../../src/services/operation/node-limit.js'
 
 describe('NodeLimit', () => {

@@ -1,15 +1,14 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
 import {proxmoxApi} from 'proxmox-api'
-
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {TaskSummary} from '../../../../src/domain/task/task.js'
 import {isGuestLockTimeout} from '../../../../src/repositories/failure.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../../src/services/operation/repeat.js'
 import {plain} from '../../../helpers/cli/plain.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 /** Answers one after the other, and counts how many were asked for. */
 function answering(...answers: ResultAsync<string, Failure>[]) {

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
-
 import {failure} from '../../../../src/domain/failure.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {MappingRepository, type ResourceMapping} from '../../../../src/repositories/cluster/mappings.js'

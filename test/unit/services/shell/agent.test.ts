@@ -3,11 +3,11 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {AgentRepository, type CommandState} from '../../../../src/repositories/guest/agent.js'
+import {ReleaseGate} from '../../../../src/services/access/release.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {AgentService} from '../../../../src/services/shell/agent.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {ReleaseGate} from '../../../../src/services/access/release.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}
 const nothing = {stdout: new Uint8Array(), stderr: new Uint8Array(), stdoutTruncated: false, stderrTruncated: false}

@@ -1,12 +1,11 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
-
 import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {NodeStorageRepository, type StorageState} from '../../../../src/repositories/storage/node-storages.js'
 import {StorageRepository} from '../../../../src/repositories/storage/storages.js'
 import {VolumeFinder} from '../../../../src/services/file/find.js'
-import {ReachCheck} from '../../../../src/services/placement/reach.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {ReachCheck} from '../../../../src/services/placement/reach.js'
 import {StorageCheck, type SpaceNeed} from '../../../../src/services/storage/check.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
-
 import {failure} from '../../../../src/domain/failure.js'
 import type {StorageDefinition} from '../../../../src/domain/storage/definition.js'
 import type {NodeStorage} from '../../../../src/domain/storage/storage.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {isBackupFault} from '../../../../src/domain/restore-test/blame.js'
 import {taskFailure} from '../../../../src/services/task/causes.js'
 import {plain} from '../../../helpers/cli/plain.js'

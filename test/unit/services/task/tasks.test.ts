@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync, err, type ResultAsync} from 'neverthrow'
-
 import {EXIT_CODES, failure, type Failure} from '../../../../src/domain/failure.js'
 import type {TaskSummary} from '../../../../src/domain/task/task.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
@@ -9,8 +8,8 @@ import {inOrder} from '../../../../src/services/operation/in-order.js'
 import {findLostTask} from '../../../../src/services/operation/repeat.js'
 import {checkDeadline, reportAnswer} from '../../../../src/services/operation/wait-options.js'
 import {TaskService} from '../../../../src/services/task/tasks.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 /** The UPID from a node with more than 497 days of uptime. Its process start time has nine digits. */
 const UPID = 'UPID:a:00000001:100000001:6B017633:qmclone:101:root@pam:'

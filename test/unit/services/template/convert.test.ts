@@ -7,8 +7,8 @@ import {SnapshotRepository} from '../../../../src/repositories/guest/snapshots.j
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {TemplateService} from '../../../../src/services/template/convert.js'
-import {FakeClock} from '../../../helpers/time/fake-clock.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const guest: Guest = {vmid: 200, name: 'web', type: 'lxc', node: 'a', status: 'stopped', template: false, tags: []}
 const UPID = 'UPID:a:00000001:00000001:6B017633:vztemplate:200:root@pam:'

@@ -1,9 +1,8 @@
 import {expect} from 'chai'
-
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
 import type {Guest} from '../../../../src/domain/guest.js'
-import {nameTaken, servedBy, buildTargets} from '../../../../src/services/template/targets.js'
 import {datedName} from '../../../../src/services/template/replace.js'
+import {nameTaken, servedBy, buildTargets} from '../../../../src/services/template/targets.js'
 
 function guest(vmid: number, name: string, node: string, template = true): Guest {
   return {vmid, name, node, template, type: 'qemu', status: 'stopped', tags: []}

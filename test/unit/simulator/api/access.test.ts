@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {totpCode} from '../../../../src/simulator/access/secrets.js'
 import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 

@@ -1,12 +1,10 @@
 import {expect} from 'chai'
-
 import {routes} from '../../../../src/simulator/api/routes.js'
 import {frontDoorChecks} from '../../../../src/simulator/front-door/checks.js'
 import {queueCommand} from '../../../../src/simulator/ha/resources.js'
 import {Router} from '../../../../src/simulator/kernel/router.js'
-import {type Cluster, openCluster, TEMPLATE} from '../../../helpers/proxmox/cluster-world.js'
-
 import type {Answer} from '../../../helpers/proxmox/api-world.js'
+import {type Cluster, openCluster, TEMPLATE} from '../../../helpers/proxmox/cluster-world.js'
 
 const STAMP = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d /
 const ROOT = {user: 'root@pam'}

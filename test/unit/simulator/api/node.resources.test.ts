@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {hasBridge} from '../../../../src/simulator/guest/power.js'
 import {commitSdn} from '../../../../src/simulator/network/sdn-state.js'
 import {type Cluster, openCluster} from '../../../helpers/proxmox/cluster-world.js'

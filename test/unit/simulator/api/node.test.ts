@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {startGuestsAtBoot} from '../../../../src/simulator/bulk/start-at-boot.js'
 import {type Answer, type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 

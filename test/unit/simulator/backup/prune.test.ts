@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {parseKeep, pruneMarks, type PruneCandidate} from '../../../../src/simulator/backup/prune.js'
 
 const at = (text: string): number => Date.parse(`${text}Z`) / 1000

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 type Params = Readonly<Record<string, number | string>>

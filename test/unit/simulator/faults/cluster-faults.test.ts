@@ -1,8 +1,6 @@
 import {expect} from 'chai'
-
-import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
-
 import type {Answer} from '../../../helpers/proxmox/api-world.js'
+import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const named = (entries: Answer, node: string): Answer => entries.find((entry: Answer) => entry.node === node)
 

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {upgradeWorld} from '../../../../src/simulator/fixtures/load.js'
 import {identityIn} from '../../../../src/simulator/guest/identity.js'
 import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {openApiWorld} from '../../../helpers/proxmox/api-world.js'
 import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 

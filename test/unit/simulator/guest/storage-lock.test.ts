@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('the lock of a shared storage', () => {

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {routes} from '../../../../src/simulator/api/routes.js'
 import {startHighAvailability} from '../../../../src/simulator/ha/start.js'
 import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'

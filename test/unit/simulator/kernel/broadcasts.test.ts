@@ -1,10 +1,8 @@
 import {expect} from 'chai'
-
 import {startSimulator} from '../../../../src/simulator/start-simulator.js'
+import type {Answer} from '../../../helpers/proxmox/api-world.js'
 import {type Asked, type Cluster, openCluster} from '../../../helpers/proxmox/cluster-world.js'
 import {clientOf} from '../../../helpers/proxmox/simulator-client.js'
-
-import type {Answer} from '../../../helpers/proxmox/api-world.js'
 
 const GIB = 1024 ** 3
 const MIB = 1024 ** 2

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-
 import {Clock} from '../../../../src/simulator/kernel/clock.js'
 
 const turns = async (count: number): Promise<void> => {

@@ -1,6 +1,5 @@
-import {expect} from 'chai'
 import {readFileSync} from 'node:fs'
-
+import {expect} from 'chai'
 import {isAtLeast, PVE_VERSIONS} from '../../../../src/schema/release.js'
 import {loadSchema} from '../../../../src/schema/schema.js'
 import {routes} from '../../../../src/simulator/api/routes.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type Asked, type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const noVm = "Configuration file 'nodes/n1/qemu-server/100.conf' does not exist"

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {appendFileSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import {join} from 'node:path'
-
+import {expect} from 'chai'
 import {type Batch, type Disk, openJournal, replayed} from '../../../../src/simulator/kernel/journal.js'
 import {Store} from '../../../../src/simulator/kernel/store.js'
 

@@ -1,8 +1,7 @@
-import {expect} from 'chai'
 import {mkdtempSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import {join} from 'node:path'
-
+import {expect} from 'chai'
 import {loadSchema} from '../../../../src/schema/schema.js'
 import {FIXTURES, loadFixture} from '../../../../src/simulator/fixtures/load.js'
 import {die} from '../../../../src/simulator/kernel/pve-error.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const ROOT = {user: 'root@pam'}

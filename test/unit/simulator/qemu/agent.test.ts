@@ -1,7 +1,7 @@
 import {expect} from 'chai'
+import type {Json} from '../../../../src/simulator/kernel/pve-error.js'
 import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 import {openCluster} from '../../../helpers/proxmox/cluster-world.js'
-import type {Json} from '../../../../src/simulator/kernel/pve-error.js'
 
 /** The VM db runs and has an agent. */
 const VM = 100

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 /** What happens to a running VM that goes back to a snapshot, as it was seen on a real server. */

@@ -1,10 +1,9 @@
 import {expect} from 'chai'
-
+import {SKIP_NETWORK_WAIT} from '../../../../src/domain/restore-test/units.js'
 import {newRun} from '../../../../src/simulator/guest/power.js'
 import {bootState} from '../../../../src/simulator/system/boot.js'
-import {guestMachine} from '../../../../src/simulator/system/machines.js'
-import {SKIP_NETWORK_WAIT} from '../../../../src/domain/restore-test/units.js'
 import {changeSystem} from '../../../../src/simulator/system/disk.js'
+import {guestMachine} from '../../../../src/simulator/system/machines.js'
 import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('the boot of a simulated guest', () => {

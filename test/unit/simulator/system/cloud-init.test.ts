@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {checksumIn} from '../../../../src/domain/file/checksum-file.js'
 import {cloudInitVerdict} from '../../../../src/domain/guest-config/cloud-init-status.js'
 import {AGENT_INSTALL_FAILED, CLOUD_INIT_RESULT} from '../../../../src/domain/guest-config/seed-scripts.js'

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-
 import {systemCheck, unitCheck} from '../../../../src/autopilot/monitoring/checks/systemd.js'
 import {insideCheck} from '../../../../src/autopilot/platforms/check-kinds.js'
 import {ProgramInstaller} from '../../../../src/autopilot/updates/installer.js'

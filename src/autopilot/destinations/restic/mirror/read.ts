@@ -6,7 +6,6 @@ import {ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
 import {sinkFailure, type Sink, type Stream} from '../../../core/drivers/payload.js'
-import type {FileEntry} from '../../../core/state/catalog-records.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {drain, type Chunks} from '../../../core/programs/streams.js'
 import {
@@ -19,6 +18,7 @@ import {
   type Take,
 } from '../../../core/programs/tar-entries.js'
 import {toText} from '../../../core/programs/tar-format.js'
+import type {FileEntry} from '../../../core/state/catalog-records.js'
 import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
 
 /** Reads files from one restic snapshot. */

@@ -4,10 +4,10 @@ import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {fanOut} from '../../../../services/operation/fan-out.js'
 import {startMeter} from '../../../core/programs/progress.js'
+import {incompleteSnapshots, runCheck, type CheckedRepository} from '../inspect.js'
 import {packBytes} from '../login.js'
 import type {DamagedPack} from '../memory.js'
 import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE} from '../messages.js'
-import {incompleteSnapshots, runCheck, type CheckedRepository} from '../inspect.js'
 import {isSelected, type Selection} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */

@@ -1,4 +1,5 @@
 /** Shell scripts and SQL for PostgreSQL. They must work with busybox and dash, and without pg_ctl. */
+
 import {shellWord} from '../../../../domain/text/shell-words.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 

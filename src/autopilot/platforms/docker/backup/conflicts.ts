@@ -1,13 +1,13 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
-import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Docker} from './definitions.js'
 import {realPaths} from './describe.js'
 import type {ApplicationRecord} from './record.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const FOLDER_LABEL = `${LABEL}.project.working_dir`
 

@@ -1,14 +1,14 @@
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
+import {isTag} from '../image-identity.js'
 import {docker, readDefinitions, type Docker} from './definitions.js'
 import {post} from './engine-api.js'
 import type {HostVolume} from './host.js'
-import {isTag} from '../image-identity.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Creates any of an application's Docker volumes and networks that are missing on the host. Passes on the failures of

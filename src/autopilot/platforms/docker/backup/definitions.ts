@@ -1,10 +1,10 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Failure} from '../../../../domain/failure.js'
 import {defined} from '../../../../domain/defined.js'
+import type {Failure} from '../../../../domain/failure.js'
+import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import type {Container} from '../compose/types.js'
 import {parseDockerJson} from '../containers.js'
-import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import type {Definition} from './record.js'
 
 const texts = z.nullish(z.array(z.string()))

@@ -1,14 +1,14 @@
 import {posix} from 'node:path'
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Failure} from '../../../../domain/failure.js'
 import {defined} from '../../../../domain/defined.js'
-import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
-import type {Container} from '../compose/types.js'
-import {blamePodman} from '../podman.js'
+import type {Failure} from '../../../../domain/failure.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {Component} from '../../../core/settings/component.js'
+import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
+import type {Container} from '../compose/types.js'
+import {blamePodman} from '../podman.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
 import {
   isPlainPath,

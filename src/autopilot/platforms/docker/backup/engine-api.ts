@@ -1,8 +1,8 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {parseDockerJson} from '../containers.js'
 import {failureOfProgram} from '../../../core/programs/program.js'
+import {parseDockerJson} from '../containers.js'
 import type {Docker} from './definitions.js'
 
 const MAX_RESPONSE_LENGTH = 2 ** 16

@@ -1,8 +1,8 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import {runDocker} from '../containers.js'
 import {pullReferences} from '../image-identity.js'
-import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import type {RecordedImage} from './record.js'
 
 /**

@@ -2,9 +2,9 @@ import {posix} from 'node:path'
 import {ResultAsync, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Programs} from '../../../core/programs/program.js'
 import type {Metadata} from '../../databases/restore.js'
 import {parseDockerJson} from '../containers.js'
-import type {Programs} from '../../../core/programs/program.js'
 
 /** Name of the file in `METADATA_FOLDER` that describes a Docker application. It may contain secrets. */
 export const RECORD_FILE = 'application.json'

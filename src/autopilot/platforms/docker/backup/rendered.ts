@@ -1,7 +1,7 @@
 import {posix} from 'node:path'
 import * as z from 'zod/mini'
-import type {Container} from '../compose/types.js'
 import type {ComposeProject} from '../compose/project.js'
+import type {Container} from '../compose/types.js'
 import {isPlainPath, type RecordedVolume, type RenderedService} from './record.js'
 
 const optionalText = z.optional(z.string())

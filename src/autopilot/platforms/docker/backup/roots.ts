@@ -1,11 +1,11 @@
 import {posix} from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {isSystemPath} from '../compose/types.js'
+import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import type {StorageLayout} from '../../../core/settings/platform.js'
+import {isSystemPath} from '../compose/types.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
-import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
 
 /**
  * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates

@@ -1,17 +1,17 @@
 import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {containerProblems, type ComposeService} from '../compose/types.js'
-import {readProject, type ComposeProject} from '../compose/project.js'
-import {LABEL} from '../containers.js'
-import {checkRecreatable} from '../compose/drift.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {checkRecreatable} from '../compose/drift.js'
+import {readProject, type ComposeProject} from '../compose/project.js'
+import {containerProblems, type ComposeService} from '../compose/types.js'
+import {LABEL} from '../containers.js'
 import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
 import {findImage} from './images.js'
 import type {ApplicationRecord, RecordedContainer} from './record.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 
 const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */

@@ -1,4 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -10,7 +11,6 @@ import {isSystemPath, serviceMounts} from '../compose/types.js'
 import {inspectContainers} from '../containers.js'
 import {realPaths} from './describe.js'
 import {neighborsOf} from './host.js'
-import {compact} from '../../../../domain/compact.js'
 
 /**
  * Reads which Compose service mounts which path, and which paths have left the project with their services. Both lists

@@ -1,9 +1,9 @@
-import {readApplication, type Application} from '../application.js'
-import {containerProblems, problemsWithoutProject, type ContainerProblem} from './types.js'
+import type {CheckKind} from '../../../core/drivers/check.js'
 import type {RemoteHost} from '../../../core/programs/program.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
-import type {CheckKind} from '../../../core/drivers/check.js'
+import {readApplication, type Application} from '../application.js'
+import {containerProblems, problemsWithoutProject, type ContainerProblem} from './types.js'
 
 interface ComposeCheck extends HealthCheck {
   /** The path of the Docker Compose project's folder or Compose file. */

@@ -1,12 +1,12 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import {addressOf, type Program, type Programs, type RemoteHost} from '../../../core/programs/program.js'
 import {parseConfig, type ComposeConfig} from './config.js'
-import type {ComposeInvocation} from './types.js'
 import {DEFAULT_FILES} from './invocations.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import type {ComposeInvocation} from './types.js'
 
 /**
  * Shell script that prints:

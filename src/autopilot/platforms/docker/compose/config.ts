@@ -2,8 +2,8 @@ import {posix} from 'node:path'
 import * as z from 'zod/mini'
 import {defined} from '../../../../domain/defined.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import type {ComposeInvocation, ComposeService, Container} from './types.js'
 import {MOUNT_FOLDER_LABEL} from './invocations.js'
+import type {ComposeInvocation, ComposeService, Container} from './types.js'
 
 const filesSchema = z.optional(z.nullable(z.record(z.string(), z.nullish(z.object({file: z.optional(z.string())})))))
 const mountSchema = z.union([

@@ -2,14 +2,14 @@ import {posix} from 'node:path'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../../domain/failure.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
-import {parseComposeFile} from './config.js'
-import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
-import {containersOf, type ComposeProject} from './project.js'
 import {parseDockerJson} from '../containers.js'
+import {parseComposeFile} from './config.js'
 import {DEFAULT_FILES} from './invocations.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {containersOf, type ComposeProject} from './project.js'
+import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
 const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`

@@ -1,13 +1,13 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
 import {readVolumes, type Application} from '../application.js'
 import {parseComposeFile} from './config.js'
-import {isSystemPath, type ComposeInvocation, type ComposeService} from './types.js'
 import {DEFAULT_FILES} from './invocations.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {isSystemPath, type ComposeInvocation, type ComposeService} from './types.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'

@@ -4,8 +4,8 @@ import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
-import type {ComposeInvocation, Container} from './types.js'
 import {LABEL} from '../containers.js'
+import type {ComposeInvocation, Container} from './types.js'
 
 /**
  * The container label that records the base folder of relative bind mounts. The autopilot sets it when it recreates a

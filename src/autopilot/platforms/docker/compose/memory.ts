@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import * as z from 'zod/mini'
 import {addressOf, type Programs} from '../../../core/programs/program.js'
-import type {ComposeInvocation, ComposeLocation} from './types.js'
 import {parseDockerJson} from '../containers.js'
+import type {ComposeInvocation, ComposeLocation} from './types.js'
 
 const strings = z.array(z.string())
 const memorySchema = z.object({

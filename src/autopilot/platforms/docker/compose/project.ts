@@ -1,11 +1,14 @@
 import {posix} from 'node:path'
 import {err, ok, safeTry, type Result} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, runOn} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program, Programs, RemoteHost} from '../../../core/programs/program.js'
-import {enabledProfiles, mountOverride, servicesOf} from './config.js'
+import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
 import {notInstalled, optionsOf, programOf, runConfig} from './command.js'
+import {enabledProfiles, mountOverride, servicesOf} from './config.js'
+import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
 import {loadProjectMemory, saveProjectMemory} from './memory.js'
 import {
   serviceMounts,
@@ -14,9 +17,6 @@ import {
   type ComposeService,
   type Container,
 } from './types.js'
-import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
-import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
-import {compact} from '../../../../domain/compact.js'
 
 export interface ComposeProject extends ComposeLocation {
   readonly name: string

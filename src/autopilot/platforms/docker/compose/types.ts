@@ -1,8 +1,8 @@
 import {posix} from 'node:path'
+import {compact} from '../../../../domain/compact.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/program.js'
 import type {ImageSource} from '../image-identity.js'
-import {compact} from '../../../../domain/compact.js'
 
 /** A service of a Compose project. */
 export interface ComposeService {

@@ -1,4 +1,5 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
@@ -19,7 +20,6 @@ import {ImageStore, type ImageIds} from './image-store.js'
 import {isUpdatable, outdatedImages, pullImages, uncheckedImages} from './pull.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
-import {compact} from '../../../../domain/compact.js'
 
 const IMAGE_ID = /^sha256:\w+$/
 

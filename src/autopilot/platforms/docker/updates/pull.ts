@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import type {AvailableUpdate} from '../../../core/settings/update.js'
 import {newImageMark, type ComposeService, type Container} from '../compose/types.js'
@@ -6,7 +7,6 @@ import {isTag} from '../image-identity.js'
 import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
-import {compact} from '../../../../domain/compact.js'
 
 /** How registries say that they have no such image. Docker exits with 1 for every failure, so only the text tells. */
 const NOT_IN_REGISTRY = /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/

@@ -1,13 +1,13 @@
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 import {ResultAsync} from 'neverthrow'
+import type {FailureDetails} from '../../../../domain/failure-details.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {startTimeout} from '../../../../domain/time/time-limit.js'
-import {connectVerified, UntrustedCertificate, type Trust} from '../../../notifications/channels/trust.js'
 import type {Chunks} from '../../../core/programs/streams.js'
+import {connectVerified, UntrustedCertificate, type Trust} from '../../../notifications/channels/trust.js'
 import {esxiUrl, type EsxiHost} from '../settings.js'
 import {ThrownFailure} from './thrown.js'
-import type {FailureDetails} from '../../../../domain/failure-details.js'
 
 const CONNECT_MS = 15_000
 const IDLE_MS = 300_000

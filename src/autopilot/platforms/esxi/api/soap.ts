@@ -1,7 +1,7 @@
 import {DOMParser, onErrorStopParsing, type Element} from '@xmldom/xmldom'
 import {Result} from 'neverthrow'
-import {failure, type Failure, type FailureKind} from '../../../../domain/failure.js'
 import type {FailureDetails} from '../../../../domain/failure-details.js'
+import {failure, type Failure, type FailureKind} from '../../../../domain/failure.js'
 
 const MAX_MESSAGE_LENGTH = 300
 

@@ -1,11 +1,11 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {EsxiVmSettings} from '../settings.js'
 import {ROOT_POOL, VM_FOLDER, type Esxi, type ObjectProperties} from './client.js'
 import {formatPath, parsePath, type DatastorePath} from './datastores.js'
 import type {Ref} from './soap.js'
-import {compact} from '../../../../domain/compact.js'
 
 const POWER_MS = 600_000
 

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, safeTry, type Err, type Result} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure, warnOnFailure} from '../../../../domain/minor-failure.js'
@@ -24,7 +25,6 @@ import {
   type Listing,
 } from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
-import {compact} from '../../../../domain/compact.js'
 
 const PAUSE_SECONDS = 30
 /** More than this could hardly be copied within the time limit. */

@@ -1,6 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../../domain/failure.js'
 import {dictionary} from '../../../../domain/dictionary.js'
+import type {Failure} from '../../../../domain/failure.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {runCommand} from './host.js'
 import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'

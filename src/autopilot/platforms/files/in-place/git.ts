@@ -2,8 +2,11 @@
  * A Git directory is consistent only as a whole. For example, Git deletes a loose ref when it packs it. If that file came
  * back alone, it would override the packed ref and rewind the branch.
  */
+
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
@@ -11,8 +14,6 @@ import type {Backup} from '../../../core/state/catalog-records.js'
 import {queryScript, quote} from './host.js'
 import type {Context} from './steps.js'
 import {innermost, parentOf, rebase, upwardsFrom, type Tree} from './tree.js'
-import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
-import {compact} from '../../../../domain/compact.js'
 
 const IS_GIT = String.raw`is_git() {
   if [ -f "$1/HEAD" ] && [ -d "$1/refs" ]; then printf 'yes\0'; else printf 'no\0'; fi

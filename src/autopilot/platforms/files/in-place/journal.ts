@@ -9,9 +9,9 @@ import type {BackupPart} from '../../../core/drivers/restorer.js'
 import {addressOf} from '../../../core/programs/program.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
+import type {Backup} from '../../../core/state/catalog-records.js'
 import {tryFiles} from '../unpack.js'
 import type {Attributes, Scope, Tree} from './tree.js'
-import type {Backup} from '../../../core/state/catalog-records.js'
 
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000

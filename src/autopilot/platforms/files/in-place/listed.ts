@@ -1,4 +1,5 @@
 /** Compares the file list of a backup with the host. This is quick, because it reads the contents of no file. */
+
 import {counted} from '../../../../domain/text/lines.js'
 import {quoted} from '../../../backup/changes/wording.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'

@@ -1,8 +1,11 @@
 /** The default restore of files: it puts back what is missing, and changes nothing that exists. */
+
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {commonTree} from '../../../backup/changes/paths.js'
@@ -25,8 +28,6 @@ import {rootsOf, type Context} from './steps.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
-import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
-import {compact} from '../../../../domain/compact.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
 const IF_GONE = String.raw`if_gone() {

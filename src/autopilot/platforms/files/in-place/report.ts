@@ -1,11 +1,11 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../../domain/failure.js'
 import {defined} from '../../../../domain/defined.js'
+import type {Failure} from '../../../../domain/failure.js'
+import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
-import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 
 /** A folder on the service's host into which a restore has moved the files that it replaced. */
 interface Displaced {

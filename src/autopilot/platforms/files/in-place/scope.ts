@@ -1,4 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreRequest} from '../../../core/drivers/restorer.js'
@@ -12,7 +13,6 @@ import {planPlacement, type Placement} from './roots.js'
 import type {Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
-import {compact} from '../../../../domain/compact.js'
 
 export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part'>
 

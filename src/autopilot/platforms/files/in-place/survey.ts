@@ -1,4 +1,5 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
@@ -20,7 +21,6 @@ import {
   type Tree,
   type DesiredFile,
 } from './tree.js'
-import {compact} from '../../../../domain/compact.js'
 
 const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s

@@ -1,12 +1,12 @@
 import {ok, safeTry} from 'neverthrow'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import {formatSize} from '../../../../domain/text/size.js'
+import {formatTimeWithZone} from '../../../../domain/time/format.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import type {RestoreRequest} from '../../../core/drivers/restorer.js'
 import {findVersions, versionIn, type Version} from '../versions.js'
 import type {Context} from './steps.js'
-import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
-import {formatTimeWithZone} from '../../../../domain/time/format.js'
 
 /**
  * Returns advice for a restore of one path that changed nothing: the newest backup in which the path differs, with the

@@ -1,11 +1,11 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
 import {defined} from '../../../../domain/defined.js'
 import {isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
 import {CLUSTER} from '../../../../domain/resource/firewall/format.js'
 import {isSwitchedOn} from '../../../../domain/resource/firewall/steps.js'
 import {keyOf, type Desired} from '../../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch} from '../../../../domain/resource/settings.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import type {ApplyOptions} from '../../../../services/operation/plan.js'
 import {ApplyService, differs} from '../../../../services/resource/apply.js'
@@ -16,7 +16,6 @@ import {kindOf, STAGES} from '../../../../services/resource/stages.js'
 import {firewallStaysOff} from './firewall.js'
 import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
 
 /**
  * The kinds of resources that a recovery may modify if they already exist in the new cluster. For example, it may add

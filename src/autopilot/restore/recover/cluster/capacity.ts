@@ -1,5 +1,4 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {amountText, dataNeed, type DataNeed} from '../../../../domain/backup/data-size.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {POOL_RISK} from '../../../../domain/storage/pool-watch.js'

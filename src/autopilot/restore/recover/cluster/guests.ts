@@ -1,13 +1,14 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
 import {savedDisk} from '../../../../domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../domain/backup/saved-config.js'
-import {storageOf, type DiskLine} from '../../../../domain/device/disks.js'
+import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
+import {storageOf, type DiskLine} from '../../../../domain/device/disks.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
-import {isSameGuest, vmCreationTime} from '../../../../domain/guest/identity.js'
 import {guestLabel, topicOf} from '../../../../domain/guest.js'
+import {isSameGuest, vmCreationTime} from '../../../../domain/guest/identity.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
@@ -23,8 +24,6 @@ import {settingsOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
 import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
-import {compact} from '../../../../domain/compact.js'
 
 interface GuestContext {
   readonly reader: ClusterReader

@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {TargetNode} from './target.js'
 import type {NameMapping, MappedKind} from './types.js'

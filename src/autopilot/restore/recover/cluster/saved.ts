@@ -1,5 +1,4 @@
 import {ok, type Result} from 'neverthrow'
-
 import type {Failure} from '../../../../domain/failure.js'
 import {numbersAsText} from '../../../../domain/resource/fields.js'
 import {desiredFrom, mistakesIn, schemaOf} from '../../../../domain/resource/format.js'

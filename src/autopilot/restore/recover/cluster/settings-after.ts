@@ -1,9 +1,9 @@
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
 import {isGuest} from '../../../../services/resource/kinds/checks.js'
 import {patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import {Selection, type Translation} from './settings.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
 
 const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
   'metric-server',

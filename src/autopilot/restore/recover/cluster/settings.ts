@@ -1,5 +1,7 @@
+import {compact} from '../../../../domain/compact.js'
 import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList} from '../../../../domain/resource/settings.js'
+import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import {formatPropertyString, parsePropertyString} from '../../../../domain/text/property-string.js'
 import {titleOf} from '../../../../services/resource/report.js'
 import {distinct, type NodeMap} from './mapping.js'
@@ -8,8 +10,6 @@ import {ofKind, patched, textOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
-import {compact} from '../../../../domain/compact.js'
 
 /**
  * The data needed to translate settings from the lost cluster to the new one, including the mapping of node, storage

@@ -1,12 +1,12 @@
 import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
+import {allowsContent} from '../../../../domain/storage/content.js'
+import {prose, runOn} from '../../../../domain/text/advice.js'
 import type {StorageState} from '../../../../repositories/storage/node-storages.js'
 import {CHOSEN, distinct, type NodeMap} from './mapping.js'
 import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetCluster, TargetNode} from './target.js'
 import type {NameMapping, Note} from './types.js'
-import {allowsContent} from '../../../../domain/storage/content.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
 
 export interface StoragePlan {
   /**

@@ -1,9 +1,8 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-
-import {nodeCommand} from '../../../../domain/shell/node-commands.js'
 import type {Values} from '../../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Settings} from '../../../../domain/resource/settings.js'
+import {nodeCommand} from '../../../../domain/shell/node-commands.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
 import {NodeStorageRepository, type StorageState} from '../../../../repositories/storage/node-storages.js'
 import type {NodeShell} from '../../../../services/node/node-shell.js'

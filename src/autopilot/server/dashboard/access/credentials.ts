@@ -2,7 +2,6 @@ import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
-
 import type {AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'

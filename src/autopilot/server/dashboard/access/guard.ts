@@ -3,7 +3,6 @@ import {isIP} from 'node:net'
 import type {HttpBindings} from '@hono/node-server'
 import type {Context, MiddlewareHandler} from 'hono'
 import {matchedRoutes} from 'hono/route'
-
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {isPage, refuse} from '../refuse.js'

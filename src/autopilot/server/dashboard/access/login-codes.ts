@@ -1,5 +1,4 @@
 import {createHmac, randomBytes} from 'node:crypto'
-
 import {hashOf, isSame, type Credentials, type Token} from './scopes.js'
 
 export const LOGIN_LINK_MINUTES = 10

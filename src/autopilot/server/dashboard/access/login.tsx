@@ -1,5 +1,4 @@
 import type {Context} from 'hono'
-
 import {LOGIN_SCRIPT, LOGIN_STYLE, LoginPage, type LoginForm} from '../pages/login.js'
 import {formOf} from '../request.js'
 import {hashOf} from './scopes.js'

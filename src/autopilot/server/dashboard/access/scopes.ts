@@ -1,5 +1,4 @@
 import {createHash, timingSafeEqual} from 'node:crypto'
-
 import {dictionary} from '../../../../domain/dictionary.js'
 
 /** The access levels (scopes) of a dashboard token, from lowest to highest. Each scope includes the lower ones. */

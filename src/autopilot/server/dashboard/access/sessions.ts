@@ -1,7 +1,6 @@
 import {createHmac, randomBytes} from 'node:crypto'
 import type {Context} from 'hono'
 import {deleteCookie, getCookie, setCookie} from 'hono/cookie'
-
 import {isSame, type Credentials, type Token} from './scopes.js'
 
 const COOKIE = 'homelab'

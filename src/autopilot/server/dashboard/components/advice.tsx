@@ -1,8 +1,8 @@
 import {createContext, useContext} from 'hono/jsx'
+import {partsOf, type Prose} from '../../../../domain/text/advice.js'
 import {commandText, type CommandLine} from '../../../../domain/text/command-line.js'
 import type {SuggestedAction} from '../data/suggested-actions.js'
 import {canAct} from './form.js'
-import {partsOf, type Prose} from '../../../../domain/text/advice.js'
 
 /** What a page needs to show suggested commands: their context and `--file`, and the actions that they stand for. */
 export const Suggestions = createContext<{

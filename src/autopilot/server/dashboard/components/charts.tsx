@@ -1,6 +1,6 @@
+import {formatDuration} from '../../../../domain/time/duration.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import type {ServiceHistory} from '../data/facts.js'
-import {formatDuration} from '../../../../domain/time/duration.js'
 import type {PageClock} from '../data/page-clock.js'
 import {percent} from './indicators.js'
 

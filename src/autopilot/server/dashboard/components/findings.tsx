@@ -4,10 +4,10 @@ import {leftOutText} from '../../../core/settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
+import {Text} from './advice.js'
 import {canAct} from './form.js'
 import {Ago, State, type Tone} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
-import {Text} from './advice.js'
 
 const MAX_EXPANDED = 3
 

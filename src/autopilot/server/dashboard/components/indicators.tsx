@@ -1,8 +1,8 @@
 import type {Child} from 'hono/jsx'
 import type {RunRow, StepRow} from '../../../core/runs/history.js'
+import type {HealthState} from '../../../core/settings/health.js'
 import type {ScheduledJob} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
-import type {HealthState} from '../../../core/settings/health.js'
 
 /**
  * The visual style (color and icon) of a status. Every style has its own icon shape, so that no status is shown by

@@ -4,8 +4,8 @@ import {formatSize} from '../../../../domain/text/size.js'
 import type {GrowingStorage} from '../../../monitoring/cluster-health.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
-import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './indicators.js'
 import {Text} from './advice.js'
+import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './indicators.js'
 
 const ALMOST_FULL = 0.9
 const SOON_DAYS = 7

@@ -1,6 +1,5 @@
 import {raw} from 'hono/html'
 import type {Child} from 'hono/jsx'
-
 import {IconDefinitions} from './indicators.js'
 
 const PAGES = [

@@ -1,8 +1,8 @@
 import type {PageClock} from '../data/page-clock.js'
 import type {RootCause} from '../data/root-causes.js'
+import {Text} from './advice.js'
 import {State} from './indicators.js'
 import {ServiceLinks} from './links.js'
-import {Text} from './advice.js'
 
 export function RootCauses({causes, clock}: {readonly causes: readonly RootCause[]; readonly clock: PageClock}) {
   if (causes.length === 0) return <></>

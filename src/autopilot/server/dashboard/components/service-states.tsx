@@ -1,10 +1,10 @@
+import type {Prose} from '../../../../domain/text/advice.js'
 import {backupVerdict, copyVerdict, type CopyStatus} from '../../../backup/catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
-import {Ago, State, toneOfHealth, type Tone} from './indicators.js'
 import {Text} from './advice.js'
-import type {Prose} from '../../../../domain/text/advice.js'
+import {Ago, State, toneOfHealth, type Tone} from './indicators.js'
 
 interface StateProps {
   readonly service: ServiceView

@@ -1,5 +1,5 @@
-import {counted} from '../../../../domain/text/lines.js'
 import type {ClusterNode} from '../../../../domain/node/node.js'
+import {counted} from '../../../../domain/text/lines.js'
 import {findingCounts} from '../../../backup/catalog/findings.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import type {PageClock} from '../data/page-clock.js'

@@ -1,15 +1,15 @@
 import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import type {Survivor} from '../../../backup/catalog/survival.js'
-import type {Scenario} from '../../../restore/survival/survival.js'
 import {THIS_MACHINE, HOME} from '../../../core/settings/location.js'
 import {PRIMARY} from '../../../core/settings/target.js'
+import type {Scenario} from '../../../restore/survival/survival.js'
 import type {PageClock} from '../data/page-clock.js'
+import {Text} from './advice.js'
 import {State, type Tone} from './indicators.js'
 import {ServiceLinks} from './links.js'
-import {Text} from './advice.js'
-import type {Prose} from '../../../../domain/text/advice.js'
 
 const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site'})
 

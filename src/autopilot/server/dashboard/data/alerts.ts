@@ -1,9 +1,11 @@
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {groupBy} from '../../../../domain/group-by.js'
+import {joinProse, type Prose} from '../../../../domain/text/advice.js'
 import {ALL_SERVICES} from '../../../backup/catalog/findings.js'
 import {findingAlert} from '../../../backup/finding-alerts.js'
 import type {Autopilot} from '../../../core/autopilot.js'
+import {splitProse} from '../../../core/prose-lines.js'
 import {serviceInName} from '../../../core/settings/monitored.js'
 import {
   byCause,
@@ -20,8 +22,6 @@ import type {StoredFinding} from '../../../core/state/catalog-records.js'
 import type {StoredNotification, Subject} from '../../../core/state/messages.js'
 import {isIntendedOutage} from '../../../monitoring/stops.js'
 import type {OpenFinding} from '../components/findings.js'
-import {joinProse, type Prose} from '../../../../domain/text/advice.js'
-import {splitProse} from '../../../core/prose-lines.js'
 
 /** The start of the key under which the outbox records the alert of a finding. */
 const FINDING_KEY = 'backup #'

@@ -1,7 +1,7 @@
-import type {Autopilot} from '../../../core/autopilot.js'
-import {refreshTargets} from '../../../backup/verify.js'
-import {primaryTargets} from '../../../core/settings/target.js'
 import {auditIfDue} from '../../../backup/audit/run.js'
+import {refreshTargets} from '../../../backup/verify.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import {primaryTargets} from '../../../core/settings/target.js'
 
 const MIN_INTERVAL_MS = 60_000
 

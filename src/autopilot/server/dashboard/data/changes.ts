@@ -1,7 +1,7 @@
 import type {RunRow} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
-import type {Facts, ServiceRow} from './facts.js'
 import type {AutopilotState} from '../../../core/state/state.js'
+import type {Facts, ServiceRow} from './facts.js'
 
 type StateChange =
   | {readonly event: 'run'; readonly data: RunRow}

@@ -1,10 +1,9 @@
 import type {Result} from 'neverthrow'
-
 import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {ClusterWatch, type ClusterFacts} from '../../../monitoring/cluster-health.js'
 import type {AutopilotSettings} from '../../../core/settings/settings.js'
 import {isInCluster} from '../../../core/settings/target.js'
+import {ClusterWatch, type ClusterFacts} from '../../../monitoring/cluster-health.js'
 
 const MIN_INTERVAL_MS = 60_000
 /** While the cluster is being read again, pages show the cached state only if it is younger than this. */

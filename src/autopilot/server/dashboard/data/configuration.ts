@@ -1,5 +1,9 @@
 import {Document, isCollection, visit} from 'yaml'
-
+import {formatSize} from '../../../../domain/text/size.js'
+import {formatDuration} from '../../../../domain/time/duration.js'
+import {addressOf} from '../../../core/programs/program.js'
+import type {Drill} from '../../../core/settings/drill.js'
+import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {withoutLogin} from '../../../core/settings/location.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../../../core/settings/notification.js'
 import type {
@@ -13,14 +17,9 @@ import type {
   ServiceChecks,
   ServiceSettings,
 } from '../../../core/settings/settings.js'
-import type {Drill} from '../../../core/settings/drill.js'
-import type {EsxiHost, EsxiVmSettings} from '../../../platforms/esxi/settings.js'
-import type {HealthCheck} from '../../../core/settings/health-check.js'
 import type {UpdateSchedule, UpdateSettings} from '../../../core/settings/update.js'
-import {formatSize} from '../../../../domain/text/size.js'
-import {formatDuration} from '../../../../domain/time/duration.js'
-import {addressOf} from '../../../core/programs/program.js'
 import {kindOf} from '../../../platforms/check-kinds.js'
+import type {EsxiHost, EsxiVmSettings} from '../../../platforms/esxi/settings.js'
 
 const MINUTE_MS = 60_000
 const HIDDEN = '(hidden)'

@@ -1,9 +1,9 @@
 import {parseBackupVolume} from '../../../../domain/backup/backup.js'
-import type {Autopilot} from '../../../core/autopilot.js'
-import type {Receipt} from '../../../core/state/catalog-records.js'
 import {backupVerdict, copyVerdict, type ServiceStatus} from '../../../backup/catalog/status.js'
 import {assess} from '../../../backup/catalog/verdict.js'
+import type {Autopilot} from '../../../core/autopilot.js'
 import {copyTargets, isInCluster, primaryTargets, type BackupTarget} from '../../../core/settings/target.js'
+import type {Receipt} from '../../../core/state/catalog-records.js'
 
 /** A summary of the backups in one folder, repository or Proxmox storage, as of the last scan. */
 export interface DestinationSummary {

@@ -1,20 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
-import {dictionary} from '../../../../domain/dictionary.js'
-import {DAY_MS} from '../../../../domain/time/duration.js'
-import type {CheckedHour} from '../../../core/state/health-records.js'
 import {defined} from '../../../../domain/defined.js'
+import {dictionary} from '../../../../domain/dictionary.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
+import {DAY_MS} from '../../../../domain/time/duration.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
-import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
-import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {testHistory} from '../../../backup/catalog/test-outcome.js'
-import {Transfers} from '../../../core/runs/transfers.js'
-import type {TransferStatus} from '../../../core/settings/transfer.js'
-import {currentHealth} from '../../../monitoring/current-health.js'
-import {healthRows, type HealthRow} from '../../../monitoring/health-rows.js'
-import {isOfService, monitored} from '../../../core/settings/monitored.js'
-import {knownBackups} from '../../../backup/lookup.js'
-import {primaryTarget, targetsOf} from '../../../core/settings/target.js'
 import {
   clusterFindings,
   failedStep,
@@ -22,10 +11,21 @@ import {
   serviceStatus,
   type ServiceStatus,
 } from '../../../backup/catalog/status.js'
-import type {ServiceStep} from '../../../core/state/state.js'
+import {testHistory} from '../../../backup/catalog/test-outcome.js'
+import {knownBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import type {Condition} from '../../../core/state/catalog-records.js'
+import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
+import {Transfers} from '../../../core/runs/transfers.js'
 import type {Health} from '../../../core/settings/health.js'
+import {isOfService, monitored} from '../../../core/settings/monitored.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {primaryTarget, targetsOf} from '../../../core/settings/target.js'
+import type {TransferStatus} from '../../../core/settings/transfer.js'
+import type {Condition} from '../../../core/state/catalog-records.js'
+import type {CheckedHour} from '../../../core/state/health-records.js'
+import type {ServiceStep} from '../../../core/state/state.js'
+import {currentHealth} from '../../../monitoring/current-health.js'
+import {healthRows, type HealthRow} from '../../../monitoring/health-rows.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

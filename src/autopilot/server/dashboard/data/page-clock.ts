@@ -1,5 +1,5 @@
-import {DAY_MS, formatDuration} from '../../../../domain/time/duration.js'
 import {memoize} from '../../../../domain/memoize.js'
+import {DAY_MS, formatDuration} from '../../../../domain/time/duration.js'
 
 const formatFor = memoize(
   (timeZone: string) => new Intl.DateTimeFormat('en-GB', {timeZone, dateStyle: 'medium', timeStyle: 'short'}),

@@ -1,10 +1,10 @@
-import {BACKUP_PROBLEMS} from '../../../backup/catalog/status.js'
-import {groupBy} from '../../../../domain/group-by.js'
-import type {HealthRow} from '../../../monitoring/health-rows.js'
-import {monitored} from '../../../core/settings/monitored.js'
-import type {ServiceRow} from './facts.js'
-import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {compact} from '../../../../domain/compact.js'
+import {groupBy} from '../../../../domain/group-by.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {BACKUP_PROBLEMS} from '../../../backup/catalog/status.js'
+import {monitored} from '../../../core/settings/monitored.js'
+import type {HealthRow} from '../../../monitoring/health-rows.js'
+import type {ServiceRow} from './facts.js'
 
 /** An outage, or a problem that several services share. */
 export interface RootCause {

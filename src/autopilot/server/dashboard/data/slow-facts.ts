@@ -1,13 +1,13 @@
 import type {Guest} from '../../../../domain/guest.js'
 import {DAY_MS} from '../../../../domain/time/duration.js'
-import type {Autopilot} from '../../../core/autopilot.js'
 import {verdict} from '../../../backup/catalog/verdict.js'
-import {StorageEstimates, type StorageEstimate} from '../../../destinations/estimate/storage.js'
 import {forecastDestinations, type DestinationForecast} from '../../../backup/forecast.js'
-import {guestAddresses} from '../../../monitoring/guest-addresses.js'
-import type {Scenario} from '../../../restore/survival/survival.js'
+import type {Autopilot} from '../../../core/autopilot.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {targetsOf} from '../../../core/settings/target.js'
+import {StorageEstimates, type StorageEstimate} from '../../../destinations/estimate/storage.js'
+import {guestAddresses} from '../../../monitoring/guest-addresses.js'
+import type {Scenario} from '../../../restore/survival/survival.js'
 import {BackgroundValue, type BackgroundOptions} from './background-value.js'
 
 const MAX_AGE_MS = 5 * 60_000

@@ -1,10 +1,10 @@
+import {dictionary} from '../../../../domain/dictionary.js'
+import {commandLinesIn, homelab, type Advice} from '../../../../domain/text/advice.js'
 import type {CommandLine} from '../../../../domain/text/command-line.js'
 import {openFindingsOf} from '../../../backup/catalog/status.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {actionUrl} from '../components/links.js'
 import type {Site} from '../site.js'
-import {commandLinesIn, homelab, type Advice} from '../../../../domain/text/advice.js'
-import {dictionary} from '../../../../domain/dictionary.js'
 
 /** A link to the page that previews an action and asks for confirmation. */
 export interface SuggestedAction {

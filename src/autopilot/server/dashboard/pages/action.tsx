@@ -1,10 +1,10 @@
 import {randomUUID} from 'node:crypto'
+import {Text} from '../components/advice.js'
 import {canAct, Form} from '../components/form.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
-import {Text} from '../components/advice.js'
 
 interface ActionProps {
   readonly service: string

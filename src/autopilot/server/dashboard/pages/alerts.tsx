@@ -1,12 +1,12 @@
+import {homelab, mapText, prose} from '../../../../domain/text/advice.js'
 import {nameList, NO_CHANNEL} from '../../../core/settings/notification.js'
+import {Text} from '../components/advice.js'
 import {FindingItem, toneOfFinding} from '../components/findings.js'
 import {Ago, capitalized, State, type Tone} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {servicePath} from '../components/links.js'
 import type {AlertCard, Alerts} from '../data/alerts.js'
 import type {PageClock} from '../data/page-clock.js'
-import {homelab, mapText, prose} from '../../../../domain/text/advice.js'
-import {Text} from '../components/advice.js'
 
 interface AlertsProps extends Alerts {
   /** Names of the notification channels. */

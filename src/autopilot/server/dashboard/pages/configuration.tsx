@@ -1,6 +1,6 @@
-import {Page} from '../components/layout.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import {Text} from '../components/advice.js'
+import {Page} from '../components/layout.js'
 
 interface ConfigurationProps {
   readonly file: string

@@ -1,7 +1,7 @@
 import type {Failure} from '../../../../domain/failure.js'
+import {Text} from '../components/advice.js'
 import {capitalized} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
-import {Text} from '../components/advice.js'
 
 export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure}) {
   return (

@@ -1,18 +1,18 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice, Question} from '../../../restore/choice.js'
 import {questionTexts} from '../../../restore/question.js'
+import {Text} from '../components/advice.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, filesUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {pathField, selectionFields} from '../selection.js'
-import {homelab} from '../../../../domain/text/advice.js'
-import {Text} from '../components/advice.js'
 
 interface FilesProps {
   readonly service: string

@@ -1,7 +1,6 @@
 import {raw} from 'hono/html'
-
-import {Document} from '../components/layout.js'
 import {homelab} from '../../../../domain/text/advice.js'
+import {Document} from '../components/layout.js'
 
 /** Styles of the login page. They are part of the page, because other files cannot be loaded without the token. */
 export const LOGIN_STYLE = `

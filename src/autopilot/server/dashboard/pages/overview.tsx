@@ -1,8 +1,10 @@
 import {compact} from '../../../../domain/compact.js'
+import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {backupVerdict, copyVerdict, hasBackups, needsAttention} from '../../../backup/catalog/status.js'
-import type {HealthRow} from '../../../monitoring/health-rows.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
+import type {HealthRow} from '../../../monitoring/health-rows.js'
+import {Text} from '../components/advice.js'
 import {FilterForm, filterServices, type Filter} from '../components/filter.js'
 import {Findings, openFindings} from '../components/findings.js'
 import {BackUpAllButton} from '../components/form.js'
@@ -16,8 +18,6 @@ import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {ScheduledJob} from '../data/facts.js'
 import {rootCauses, type RootCause} from '../data/root-causes.js'
 import type {ServiceView} from '../data/service-views.js'
-import {homelab} from '../../../../domain/text/advice.js'
-import {Text} from '../components/advice.js'
 
 interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'offline' | 'services'> {
   readonly infrastructure: readonly HealthRow[]

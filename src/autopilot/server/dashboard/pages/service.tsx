@@ -4,6 +4,7 @@ import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
+import {Text} from '../components/advice.js'
 import {BackupList} from '../components/backup-list.js'
 import {BackupGaps, Findings, openFindings} from '../components/findings.js'
 import {canAct} from '../components/form.js'
@@ -26,7 +27,6 @@ import type {ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {OfferedAction} from '../data/service-actions.js'
 import type {ServiceView} from '../data/service-views.js'
-import {Text} from '../components/advice.js'
 
 interface ServiceProps {
   readonly service: ServiceView<ServiceDetails>

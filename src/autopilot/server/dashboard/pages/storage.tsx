@@ -1,8 +1,9 @@
+import {formatSize} from '../../../../domain/text/size.js'
 import {deduplicationText} from '../../../destinations/estimate/deduplication.js'
 import {useText} from '../../../destinations/estimate/recommendation.js'
-import {formatSize} from '../../../../domain/text/size.js'
-import type {GrowingStorage} from '../../../monitoring/cluster-health.js'
 import type {StorageEstimate} from '../../../destinations/estimate/storage.js'
+import type {GrowingStorage} from '../../../monitoring/cluster-health.js'
+import {Text} from '../components/advice.js'
 import {linePath} from '../components/charts.js'
 import {Pending, State} from '../components/indicators.js'
 import {
@@ -16,7 +17,6 @@ import {
 import {Page} from '../components/layout.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {PageClock} from '../data/page-clock.js'
-import {Text} from '../components/advice.js'
 
 /**
  * If a storage is expected to be full within this many days, the dashboard's storage page shows a warning in its

@@ -1,11 +1,10 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-
+import type {DeploymentRecord} from '../../../../config/deployments.js'
 import {stateFolder, type AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {DeploymentRecord} from '../../../../config/deployments.js'
 import type {ReachedHost} from '../ssh.js'
 
 type KeyOwner = Pick<DeploymentRecord, 'context' | 'file' | 'name'>

@@ -1,5 +1,5 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Guest} from '../../../../domain/guest.js'
 import {parseNics, type ConfiguredNic} from '../../../../domain/guest/address.js'
@@ -14,7 +14,6 @@ import {
 import {GuestRepository} from '../../../../repositories/guest/guests.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {AddressService} from '../../../../services/guest/addresses.js'
-import {compact} from '../../../../domain/compact.js'
 
 /**
  * Matches an Ed25519 public key, whose base64 text starts with the key type and length (RFC 8709). The key's comment is

@@ -1,12 +1,12 @@
+import {TEST_TAG} from '../../../../domain/restore-test/test-guest.js'
 import {
   NODE_OPERATIONS,
   testVmRestore,
   type NodeOperation,
   type NodeScope,
 } from '../../../../domain/shell/node-commands.js'
-import {TEST_POOL} from '../../../platforms/proxmox/deployed.js'
-import {TEST_TAG} from '../../../../domain/restore-test/test-guest.js'
 import {deployAllows, type AutopilotSettings} from '../../../core/settings/settings.js'
+import {TEST_POOL} from '../../../platforms/proxmox/deployed.js'
 import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'
 

@@ -1,5 +1,5 @@
-import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 import {containerPlaceFlags, newDiskArgs, GuestDiskPlaceCommand} from '../../../../cli/device/disk-add-commands.js'
+import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 
 export default class LxcDiskAdd extends GuestDiskPlaceCommand {
   static override summary = 'Create a volume and mount it in a container.'

@@ -1,7 +1,7 @@
+import {NodeRoutes} from '../../../../cli/node/node-routes.js'
+import type {LocalSink} from '../../../../cli/process/local-file.js'
 import {pullFromContainer} from '../../../../cli/shell/container-files.js'
 import {GuestFilePullCommand, type CopiedFile} from '../../../../cli/shell/file-commands.js'
-import type {LocalSink} from '../../../../cli/process/local-file.js'
-import {NodeRoutes} from '../../../../cli/node/node-routes.js'
 import {Ssh} from '../../../../cli/shell/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 

@@ -1,7 +1,7 @@
+import {NodeRoutes} from '../../../../cli/node/node-routes.js'
+import type {LocalSource} from '../../../../cli/process/local-file.js'
 import {pushToContainer, runOnContainerPath, type ContainerConnection} from '../../../../cli/shell/container-files.js'
 import {GuestFilePushCommand, type CopiedFile} from '../../../../cli/shell/file-commands.js'
-import type {LocalSource} from '../../../../cli/process/local-file.js'
-import {NodeRoutes} from '../../../../cli/node/node-routes.js'
 import {Ssh} from '../../../../cli/shell/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 

@@ -1,12 +1,11 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../../../cli/base-command.js'
 import {listFlags, parallelFlags} from '../../../../cli/flags.js'
 import {globalFlags} from '../../../../cli/global-flags.js'
 import {asBytes, asPercent} from '../../../../cli/output/human.js'
 import {EXIT_CODES} from '../../../../domain/failure.js'
-import {PhysicalDiskService} from '../../../../services/node/disks.js'
 import type {PhysicalDisk} from '../../../../domain/node/physical-disk.js'
+import {PhysicalDiskService} from '../../../../services/node/disks.js'
 
 export default class NodeDiskList extends BaseCommand<PhysicalDisk[]> {
   static override summary = 'List the physical disks of nodes.'

@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {textFlag} from '../../../../cli/flags.js'
 import {StorageAddCommand} from '../../../../cli/storage/add-command.js'
 import {

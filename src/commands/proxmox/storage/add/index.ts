@@ -1,5 +1,4 @@
 import {Args} from '@oclif/core'
-
 import {BaseCommand} from '../../../../cli/base-command.js'
 import {STORAGE_TYPES} from '../../../../domain/storage/types.js'
 

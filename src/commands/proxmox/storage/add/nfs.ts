@@ -1,5 +1,4 @@
 import {Flags} from '@oclif/core'
-
 import {StorageAddCommand} from '../../../../cli/storage/add-command.js'
 import {addFlags, backupFlags, chainFlag, fileFlags, formatFlag, mountFlags} from '../../../../cli/storage/flags.js'
 

@@ -1,8 +1,7 @@
 import {Flags} from '@oclif/core'
-
-import {backupServerPin} from '../../../../cli/storage/backup-server-pin.js'
 import {countFlag, textFlag} from '../../../../cli/flags.js'
 import {StorageAddCommand} from '../../../../cli/storage/add-command.js'
+import {backupServerPin} from '../../../../cli/storage/backup-server-pin.js'
 import {addFlags, backupFlags, passwordFlags, type StorageFlagValues} from '../../../../cli/storage/flags.js'
 import type {StorageValues} from '../../../../domain/storage/new-storage.js'
 

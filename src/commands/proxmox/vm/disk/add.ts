@@ -1,5 +1,5 @@
-import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 import {newDiskArgs, GuestDiskPlaceCommand, vmPlaceFlags} from '../../../../cli/device/disk-add-commands.js'
+import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 
 export default class VmDiskAdd extends GuestDiskPlaceCommand {
   static override summary = 'Add a new disk to a VM.'

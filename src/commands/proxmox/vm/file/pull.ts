@@ -1,7 +1,7 @@
-import {fileFlags, GuestFilePullCommand, type CopiedFile, type FileFlags} from '../../../../cli/shell/file-commands.js'
 import type {LocalSink} from '../../../../cli/process/local-file.js'
-import {GuestFileService} from '../../../../services/shell/files.js'
+import {fileFlags, GuestFilePullCommand, type CopiedFile, type FileFlags} from '../../../../cli/shell/file-commands.js'
 import type {Guest} from '../../../../domain/guest.js'
+import {GuestFileService} from '../../../../services/shell/files.js'
 
 export default class VmFilePull extends GuestFilePullCommand {
   static override summary = 'Copy a file from a VM through its guest agent.'

@@ -1,6 +1,6 @@
+import type {LocalSource} from '../../../../cli/process/local-file.js'
 import {readBytes} from '../../../../cli/process/read-file.js'
 import {fileFlags, GuestFilePushCommand, type CopiedFile, type FileFlags} from '../../../../cli/shell/file-commands.js'
-import type {LocalSource} from '../../../../cli/process/local-file.js'
 import type {Guest} from '../../../../domain/guest.js'
 import {MAX_PUSH_BYTES, GuestFileService} from '../../../../services/shell/files.js'
 

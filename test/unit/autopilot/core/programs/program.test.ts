@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {failureOfProgram} from '../../../../../src/autopilot/core/programs/program.js'
 
 describe('failureOfProgram', () => {

@@ -1,11 +1,17 @@
-import {expect} from 'chai'
-import {ok} from 'neverthrow'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import {Readable} from 'node:stream'
-import type {Installation} from '../../../../../src/autopilot/core/autopilot.js'
+import {expect} from 'chai'
+import {ok} from 'neverthrow'
 import {transferLines} from '../../../../../src/autopilot/cli/output/transfers.js'
+import type {Installation} from '../../../../../src/autopilot/core/autopilot.js'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {inPhase, metered, startMeter, Transfer} from '../../../../../src/autopilot/core/programs/progress.js'
+import {countOutput, pipedBytes} from '../../../../../src/autopilot/core/programs/stall.js'
+import {drain} from '../../../../../src/autopilot/core/programs/streams.js'
+import {Transfers} from '../../../../../src/autopilot/core/runs/transfers.js'
+import {transferText, type TransferStatus} from '../../../../../src/autopilot/core/settings/transfer.js'
 import {packBytes} from '../../../../../src/autopilot/destinations/restic/login.js'
 import {
   followStatus,
@@ -13,12 +19,6 @@ import {
   statusVariables,
 } from '../../../../../src/autopilot/destinations/restic/status-lines.js'
 import {sizesInLog} from '../../../../../src/autopilot/platforms/proxmox/tasks.js'
-import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
-import {inPhase, metered, startMeter, Transfer} from '../../../../../src/autopilot/core/programs/progress.js'
-import {countOutput, pipedBytes} from '../../../../../src/autopilot/core/programs/stall.js'
-import {drain} from '../../../../../src/autopilot/core/programs/streams.js'
-import {Transfers} from '../../../../../src/autopilot/core/runs/transfers.js'
-import {transferText, type TransferStatus} from '../../../../../src/autopilot/core/settings/transfer.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 

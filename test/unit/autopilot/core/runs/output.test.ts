@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {StepRow} from '../../../../../src/autopilot/core/runs/history.js'
 import {stepOutput} from '../../../../../src/autopilot/core/runs/output.js'
 

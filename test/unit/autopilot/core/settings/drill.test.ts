@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {drillReport, drillText, inDependencyOrder, stepNames} from '../../../../../src/autopilot/core/settings/drill.js'
 
 const service = (name: string, ...dependsOn: string[]) => ({name, dependsOn})

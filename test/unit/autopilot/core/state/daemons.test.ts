@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {DaemonRecords} from '../../../../../src/autopilot/core/state/daemons.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'

@@ -1,8 +1,8 @@
-import {expect} from 'chai'
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {readSealed, Sealer, type Seal} from '../../../../../src/autopilot/destinations/archive/sealed-file.js'
 import {SharedFolder} from '../../../../../src/autopilot/destinations/shared-folder.js'
 

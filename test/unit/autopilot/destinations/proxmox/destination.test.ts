@@ -1,11 +1,11 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync} from 'neverthrow'
+import type {DestinationSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
+import {primaryTarget} from '../../../../../src/autopilot/core/settings/target.js'
 import type {Receipt} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import {proxmoxStorage} from '../../../../../src/autopilot/destinations/proxmox/destination.js'
 import {guestCapturer} from '../../../../../src/autopilot/platforms/proxmox/capture.js'
 import {componentsOf} from '../../../../../src/autopilot/platforms/proxmox/left-out-disks.js'
-import type {DestinationSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
-import {primaryTarget} from '../../../../../src/autopilot/core/settings/target.js'
 import type {Backup} from '../../../../../src/domain/backup/backup.js'
 import {failure} from '../../../../../src/domain/failure.js'
 import type {Guest} from '../../../../../src/domain/guest.js'
@@ -24,8 +24,8 @@ import {TaskService} from '../../../../../src/services/task/tasks.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {copyDestination, GUEST, guestService} from '../../../../helpers/autopilot/storage-lab.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
-import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 import {plain} from '../../../../helpers/cli/plain.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const guest: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const db = guestService('db', 'vm', {storage: 'nas'})

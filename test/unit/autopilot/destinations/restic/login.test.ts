@@ -1,12 +1,12 @@
 import {expect} from 'chai'
 import {ok, okAsync} from 'neverthrow'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {sourceVariables} from '../../../../../src/autopilot/destinations/restic/copy.js'
 import {repositoryLogin, variablesFromShell} from '../../../../../src/autopilot/destinations/restic/login.js'
-import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 const SHELL = {
   AWS_SECRET_ACCESS_KEY: 'a',

@@ -1,10 +1,10 @@
-import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
+import {expect} from 'chai'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {findDatabases} from '../../../../../src/autopilot/platforms/databases/detect.js'
 import {checkNotInUse} from '../../../../../src/autopilot/platforms/databases/in-use.js'
-import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 

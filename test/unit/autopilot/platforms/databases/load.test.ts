@@ -1,7 +1,7 @@
 import {expect} from 'chai'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {accountFor} from '../../../../../src/autopilot/platforms/databases/load.js'
 import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
-import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 /** Replaces `id` on a host whose login is `$LOGIN_UID`. */

@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import type {ListedFile} from '../../../../../src/autopilot/core/drivers/payload.js'
 import {fileSet} from '../../../../../src/autopilot/platforms/files/file-set/file-set.js'
 import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'

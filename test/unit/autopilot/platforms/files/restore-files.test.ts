@@ -12,11 +12,11 @@ import type {Payload} from '../../../../../src/autopilot/core/drivers/payload.js
 import type {RestoreFailure, RestoreRequest} from '../../../../../src/autopilot/core/drivers/restorer.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
+import type {Backup} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {ServiceFiles} from '../../../../../src/autopilot/platforms/files/kind.js'
 import {fileRestorer} from '../../../../../src/autopilot/platforms/files/restore-files.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
-import type {Backup} from '../../../../../src/autopilot/core/state/catalog-records.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>
 

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 

@@ -3,9 +3,9 @@ import {ok, okAsync} from 'neverthrow'
 import type {GuestTestRequest} from '../../../../../src/autopilot/core/drivers/restorer.js'
 import {guestTester} from '../../../../../src/autopilot/platforms/proxmox/sandbox.js'
 import {SubjectService} from '../../../../../src/services/backup-test/subjects.js'
-import {auditFacts} from '../../../../helpers/backup/audit-facts.js'
 import {HOUR_MS, serviceNamed} from '../../../../helpers/autopilot/job-lab.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {auditFacts} from '../../../../helpers/backup/audit-facts.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 describe('the tester of Proxmox guests', () => {

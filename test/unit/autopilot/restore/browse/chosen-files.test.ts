@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 
 describe('restoring a chosen folder', () => {

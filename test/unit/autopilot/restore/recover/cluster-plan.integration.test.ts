@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-
 import {planCluster, type ClusterRequest} from '../../../../../src/autopilot/restore/recover/cluster-plan.js'
 import {applyLeniently} from '../../../../../src/autopilot/restore/recover/cluster/apply.js'
 import type {Note, SavedGuest} from '../../../../../src/autopilot/restore/recover/cluster/types.js'
@@ -10,8 +9,8 @@ import {ExportService} from '../../../../../src/services/resource/export.js'
 import {exportFiles} from '../../../../../src/services/resource/stored-export.js'
 import type {Fixture} from '../../../../../src/simulator/fixtures/fixture.js'
 import {pveFor, startCluster, type TestCluster} from '../../../../helpers/proxmox/cluster.js'
-import {send} from '../../../../helpers/resources/resource-lab.js'
 import {clientOf} from '../../../../helpers/proxmox/simulator-client.js'
+import {send} from '../../../../helpers/resources/resource-lab.js'
 import {buildWholeCluster, ODD_GUESTS, rawCluster} from '../../../../helpers/resources/whole-cluster.js'
 
 const GIB = 2 ** 30

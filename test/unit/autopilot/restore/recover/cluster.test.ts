@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {toDesired} from '../../../../../src/autopilot/restore/recover/cluster/desired.js'
 import {missingResourceOf} from '../../../../../src/autopilot/restore/recover/cluster/devices.js'
 import {planHostFirewalls} from '../../../../../src/autopilot/restore/recover/cluster/firewall.js'

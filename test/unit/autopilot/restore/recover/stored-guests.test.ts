@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {withStoredGuests, type StoredGuest} from '../../../../../src/autopilot/restore/recover/stored-guests.js'
 import type {Bundle} from '../../../../../src/autopilot/restore/bundle/bundle.js'
+import {withStoredGuests, type StoredGuest} from '../../../../../src/autopilot/restore/recover/stored-guests.js'
 import {DAY_MS} from '../../../../../src/domain/time/duration.js'
 
 const NOW = Date.parse('2026-06-01T00:00:00Z')

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
+import type {Priority} from '../../../../../src/autopilot/core/settings/settings.js'
 import {dueForTest, longestUntested} from '../../../../../src/autopilot/restore/restore-tests/due.js'
 import {DAY_MS} from '../../../../../src/domain/time/duration.js'
-import type {Priority} from '../../../../../src/autopilot/core/settings/settings.js'
 
 const DAYS = 365
 

@@ -1,9 +1,10 @@
-import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import type {ApplicationRecord} from '../../../../../src/autopilot/platforms/docker/backup/record.js'
 import {isolationBreach, type CreatedContainer} from '../../../../../src/autopilot/restore/restore-tests/inspection.js'
 import {
   composeFile,
@@ -13,7 +14,6 @@ import {
 } from '../../../../../src/autopilot/restore/restore-tests/isolated-project.js'
 import {prepareMounts} from '../../../../../src/autopilot/restore/restore-tests/mounts.js'
 import {recordedServices} from '../../../../../src/autopilot/restore/restore-tests/recorded-services.js'
-import type {ApplicationRecord} from '../../../../../src/autopilot/platforms/docker/backup/record.js'
 import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 
 describe('isolation of restored containers', () => {

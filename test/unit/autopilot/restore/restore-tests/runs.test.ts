@@ -4,29 +4,29 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
-import type {Backup, FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
+import {testHistory} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
+import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import type {
   OriginalGuestFacts,
   RestoreRequest,
   Sandbox,
   TestGuest,
 } from '../../../../../src/autopilot/core/drivers/restorer.js'
-import {testHistory} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
-import type {Alert} from '../../../../../src/autopilot/core/alert.js'
-import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
-import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
-import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
 import type {BackupTarget} from '../../../../../src/autopilot/core/settings/target.js'
+import type {Backup, FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
+import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
+import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
+import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
-import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {destinationWith} from '../../../../helpers/autopilot/stub-backups.js'
+import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
 const SECOND = 1000
 const db: ServiceSettings = {

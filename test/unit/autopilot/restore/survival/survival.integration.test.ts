@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {ok, okAsync} from 'neverthrow'
 import {variablesOf} from '../../../../../src/autopilot/core/config-context.js'
 import {
@@ -17,16 +17,16 @@ import type {
   DestinationSettings,
   ServiceSettings,
 } from '../../../../../src/autopilot/core/settings/settings.js'
+import {targetsOf} from '../../../../../src/autopilot/core/settings/target.js'
 import {accessTo} from '../../../../../src/autopilot/restore/kit/access.js'
 import {rememberKit, sectionDigest} from '../../../../../src/autopilot/restore/kit/printed.js'
 import {Survival} from '../../../../../src/autopilot/restore/survival/survival.js'
-import {targetsOf} from '../../../../../src/autopilot/core/settings/target.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
 import {BackupAuditService} from '../../../../../src/services/audit/audit.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
-import {dice, type Dice} from '../../../../helpers/placement/random-clusters.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {dice, type Dice} from '../../../../helpers/placement/random-clusters.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 import {scaled} from '../../../../helpers/rounds/scale.js'
 

@@ -1,14 +1,14 @@
-import {expect} from 'chai'
-import {ok} from 'neverthrow'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
+import {ok} from 'neverthrow'
 import {SettingsWatch} from '../../../../../src/autopilot/server/daemon/settings-watch.js'
 import {digestOf} from '../../../../../src/config/autopilot-files.js'
 import type {AppEnvironment} from '../../../../../src/config/locations.js'
 import {approve} from '../../../../../src/config/project-approval.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 describe('a changed config file', () => {
   let home: ConfigFolder

@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {destinationName} from '../../../../../src/autopilot/setup/add/copy.js'
 import {diskChoices, storageChoices} from '../../../../../src/autopilot/setup/add/disks.js'
 import type {NodeStorage} from '../../../../../src/domain/storage/storage.js'

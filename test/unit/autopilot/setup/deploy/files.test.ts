@@ -1,5 +1,5 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
+import {expect} from 'chai'
 import {filesToDeploy} from '../../../../../src/autopilot/setup/deploy/files.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'

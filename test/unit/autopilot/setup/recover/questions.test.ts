@@ -1,6 +1,6 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {expect} from 'chai'
 import sinon from 'sinon'
 import {sourceQuestions} from '../../../../../src/autopilot/setup/recover/questions.js'
 import type {AppEnvironment} from '../../../../../src/config/locations.js'

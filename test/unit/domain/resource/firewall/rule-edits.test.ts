@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-
 import {rowFrom, type Row} from '../../../../../src/domain/resource/firewall/items.js'
 import {ruleEdits, type RuleEdit} from '../../../../../src/domain/resource/firewall/rule-edits.js'
 import {mergedRule, movedRules} from '../../../../../src/simulator/firewall/rules.js'

@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import {interfaceSteps} from '../../../../../src/domain/resource/network/interface-order.js'
 import {stagedLines} from '../../../../../src/domain/resource/network/interfaces-diff.js'
 import type {Change} from '../../../../../src/domain/resource/resource.js'

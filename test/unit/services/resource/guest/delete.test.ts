@@ -1,5 +1,4 @@
 import {expect} from 'chai'
-
 import type {Guest} from '../../../../../src/domain/guest.js'
 import {deleteGuest} from '../../../../../src/services/resource/guest/delete.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'

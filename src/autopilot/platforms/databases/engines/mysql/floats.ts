@@ -3,6 +3,7 @@
  * FLOAT columns is dumped a second time, with both the rounded and the exact values. A row of the dump is replaced only
  * by a row that is identical after rounding, which keeps the dump consistent even if the table has changed in between.
  */
+
 import {randomBytes} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../../domain/failure.js'

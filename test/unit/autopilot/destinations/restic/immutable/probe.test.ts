@@ -1,4 +1,3 @@
-import {expect} from 'chai'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
@@ -6,10 +5,11 @@ import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
+import {expect} from 'chai'
+import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {guardInput} from '../../../../../../src/autopilot/destinations/restic/immutable/input-guard.js'
 import {probeRepository} from '../../../../../../src/autopilot/destinations/restic/immutable/probe.js'
 import {signedHeaders} from '../../../../../../src/autopilot/destinations/restic/immutable/s3.js'
-import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 
 const LOGIN = {
   AWS_ACCESS_KEY_ID: 'AKIAIOSFODNN7EXAMPLE',

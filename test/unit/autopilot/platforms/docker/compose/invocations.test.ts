@@ -1,12 +1,12 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import type {Container} from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
-import type {ComposeProject} from '../../../../../../src/autopilot/platforms/docker/compose/project.js'
+import {expect} from 'chai'
+import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {checkMounts} from '../../../../../../src/autopilot/platforms/docker/compose/drift.js'
 import {labeledInvocations} from '../../../../../../src/autopilot/platforms/docker/compose/invocations.js'
-import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
+import type {ComposeProject} from '../../../../../../src/autopilot/platforms/docker/compose/project.js'
+import type {Container} from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
 
 describe('the labels of Compose containers', () => {
   let folder: string

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {outermost} from '../../../../../../src/autopilot/core/programs/paths.js'
 import {
   containerProblems,
   isSystemPath,
@@ -7,7 +8,6 @@ import {
   type ComposeService,
   type Container,
 } from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
-import {outermost} from '../../../../../../src/autopilot/core/programs/paths.js'
 
 describe('containers of a Compose project', () => {
   const service = (name: string, more: Partial<ComposeService> = {}): ComposeService => ({

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {INCOMPLETE, skippedFiles} from '../../../../../../src/autopilot/destinations/restic/direct-selection.js'

@@ -1,7 +1,7 @@
-import {expect} from 'chai'
-import {Hono} from 'hono'
 import type {Socket} from 'node:net'
 import {PassThrough} from 'node:stream'
+import {expect} from 'chai'
+import {Hono} from 'hono'
 import {answerPlainHttp} from '../../../../../../src/autopilot/server/dashboard/access/plain-http.js'
 
 describe('plain HTTP on the TLS port', () => {

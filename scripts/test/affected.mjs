@@ -84,7 +84,7 @@ export function affectedTranscripts(changed) {
 
   const wanted = changed.flatMap((file) => {
     if (file.startsWith('test/integration/transcripts/')) return [path.parse(file).name]
-    if (file.startsWith('src/commands/')) return findMainTranscripts(file, transcripts)
+    if (file.startsWith('src/commands/')) return [...listTopics(file), ...findMainTranscripts(file, transcripts)]
 
     return listTopics(file).flatMap((topic) => [topic, ...(OTHER_TRANSCRIPTS.get(topic) ?? [])])
   })

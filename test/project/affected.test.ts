@@ -18,6 +18,7 @@ describe('the files that npm run check selects', () => {
   for (const [file, transcripts] of [
     ['src/commands/proxmox/snapshot/create.ts', ['snapshot']],
     ['src/commands/proxmox/vm/migrate.ts', ['node']],
+    ['src/commands/proxmox/task/wait.ts', ['options', 'task']],
     ['src/services/snapshot/create.ts', ['snapshot']],
     ['src/domain/guest-config/config.ts', ['config']],
     ['src/repositories/guest/snapshots.ts', ['guest', 'power', 'snapshot']],

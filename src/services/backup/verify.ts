@@ -68,12 +68,13 @@ export class BackupVerification extends Service {
     guest: Guest,
     state: StorageState,
     before: ReadonlySet<string>,
-    {log, report}: EndedBackup,
+    ended: EndedBackup,
   ): Promise<Attempt<BackupMade>> {
-    const reported = log === undefined ? undefined : readBackupLog(log)
-    const entry = reported?.guests.get(guest.vmid)
+    const {log, report} = ended
+    const entry = log && readBackupLog(log).guests.get(guest.vmid)
     const archive = entry?.archive
     const failed = report.outcome === 'failed'
+
     // A log without an archive means that there is no backup.
     const mayExist = log === undefined || (archive !== undefined && (!failed || entry?.complete === true))
     const found = mayExist ? await this.newVolume(guest, state, before, archive, !failed) : ok(undefined)
@@ -83,16 +84,25 @@ export class BackupVerification extends Service {
       return ok({...made(guest, state, found.value, report), ...(failed && {warnings: [warning]})})
     }
 
+    return this.explainMissingBackup(guest, state, ended)
+  }
+
+  /** A task can end without a backup because the guest has just migrated. Any other cause is a failure. */
+  private async explainMissingBackup(
+    guest: Guest,
+    state: StorageState,
+    {log, report}: EndedBackup,
+  ): Promise<Attempt<BackupMade>> {
+    const reported = log && readBackupLog(log)
+    const entry = reported?.guests.get(guest.vmid)
     if (entry === undefined || /unable to find VM/.test(entry.error ?? '')) {
       const now = await locateGuest(this.cluster, guest)
       if (now.isOk() && now.value.node !== guest.node) return ok('moved')
     }
 
-    return err(
-      failed
-        ? taskFailed(guest, report, entry?.error ?? reported?.error, log, entry?.cause)
-        : noBackup(guest, state, report, log),
-    )
+    if (report.outcome !== 'failed') return err(noBackup(guest, state, report, log))
+
+    return err(taskFailed(guest, report, entry?.error ?? reported?.error, log, entry?.cause))
   }
 
   /** Checks the shared storage for a complete backup after the task's node went offline. */

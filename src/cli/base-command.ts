@@ -3,7 +3,7 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {ContextSettings} from '../config/configuration.js'
 import type {AppEnvironment} from '../config/locations.js'
 import type {FilteredList} from '../domain/access/filtered-lists.js'
-import {EXIT_CODES, exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
+import {EXIT_CODES, failureExitCode, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
 import type {TaskReport} from '../domain/task/task.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
@@ -24,8 +24,8 @@ import {Hints} from './output/hints.js'
 import {reportFailure} from './output/report.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
 import {Printer} from './printer.js'
-import {environmentOf} from './process/environment.js'
-import {runtimeOf, type Runtime} from './process/runtime.js'
+import {createEnvironment} from './process/environment.js'
+import {resolveRuntime, type Runtime} from './process/runtime.js'
 import {Session} from './session.js'
 import {Interruption} from './terminal/interruption.js'
 import {createProgress, type Progress} from './terminal/progress.js'
@@ -37,7 +37,7 @@ import {waitOptionsFrom, type WaitFlagValues} from './terminal/wait-options.js'
 export abstract class BaseCommand<R extends object = object> extends Command {
   static override baseFlags = globalFlags
 
-  readonly runtime: Runtime = runtimeOf(this.config)
+  readonly runtime: Runtime = resolveRuntime(this.config)
   readonly interruption = new Interruption()
   /** Adapts the suggested commands in everything that this class prints. */
   hints = new Hints(this.runtime.platform, typedContext(this.argv))
@@ -150,7 +150,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   get environment(): AppEnvironment {
-    return {...environmentOf(this.runtime, this.config), ignoreProject: this.#parser.flags?.['no-project'] ?? false}
+    return {...createEnvironment(this.runtime, this.config), ignoreProject: this.#parser.flags?.['no-project'] ?? false}
   }
 
   async settings(): Promise<ContextSettings> {
@@ -349,7 +349,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
     const failed = await this.withGrant(await this.#failureFor(error))
     await this.#printer.printFailure(failed, error)
-    this.runtime.setExitCode(exitCodeOf(failed))
+    this.runtime.setExitCode(failureExitCode(failed))
   }
 
   protected override async parse<F extends Values, B extends Values, A extends Values>(

@@ -23,7 +23,7 @@ import type {StorageWatch} from '../proxmox/storage-watch.js'
 import {systemCas} from '../proxmox/tls.js'
 import {Hints} from './output/hints.js'
 import {printableLines} from './output/text-width.js'
-import {timingOf} from './process/environment.js'
+import {createTiming} from './process/environment.js'
 import type {Runtime} from './process/runtime.js'
 import type {Prompt} from './terminal/prompt.js'
 
@@ -107,7 +107,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
         },
         {
           aroundWrite,
-          clock: timingOf(runtime),
+          clock: createTiming(runtime),
           endpointMemory: openEndpointCache(context, environment),
           onAnswer,
           onSlowAnswer,

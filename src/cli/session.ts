@@ -15,7 +15,7 @@ import type {ContextPart} from './all-contexts/command.js'
 import {connect, loadContext} from './connect.js'
 import type {GlobalFlags} from './global-flags.js'
 import type {Recording} from './history/recording.js'
-import {timingOf} from './process/environment.js'
+import {createTiming} from './process/environment.js'
 import {externalNetwork} from './process/external-network.js'
 import type {Runtime} from './process/runtime.js'
 import type {Interruption} from './terminal/interruption.js'
@@ -103,7 +103,7 @@ export class Session {
   }
 
   createPve(connection: Connection, network = externalNetwork): Pve {
-    return new Pve(connection, timingOf(this.command.runtime), {
+    return new Pve(connection, createTiming(this.command.runtime), {
       ...network,
       allowsRealHosts: allowsRealHosts(this.command.runtime.env),
     })

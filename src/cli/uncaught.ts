@@ -1,4 +1,4 @@
-import {exitCodeOf} from '../domain/failure.js'
+import {failureExitCode} from '../domain/failure.js'
 import {wantsErrorDocument} from './output/format.js'
 import {reportFailure} from './output/report.js'
 import {printableLines} from './output/text-width.js'
@@ -14,5 +14,5 @@ export async function reportUncaught(error: unknown, argv: readonly string[]): P
   }
 
   await reportFailure(failed, runtime, wantsErrorDocument(argv, runtime.env))
-  return exitCodeOf(failed)
+  return failureExitCode(failed)
 }

@@ -114,7 +114,7 @@ export function isOutcomeUnknown({kind}: Failure): boolean {
   return UNKNOWN_OUTCOME_KINDS.has(kind)
 }
 
-export function exitCodeOf(f: Failure): number {
+export function failureExitCode(f: Failure): number {
   return EXIT_CODES[f.kind]
 }
 
@@ -126,7 +126,7 @@ export function failureDocument(failed: Failure): {error: Record<string, unknown
       code: kind,
       message,
       ...(hint === undefined ? {} : {hint}),
-      exitCode: exitCodeOf(failed),
+      exitCode: failureExitCode(failed),
       ...(upid === undefined ? {} : {upid}),
       ...(taskLog === undefined ? {} : {taskLog}),
       ...(details === undefined ? {} : {details}),

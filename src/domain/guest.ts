@@ -87,12 +87,12 @@ export function guestLabel(guest: GuestRef): string {
 }
 
 /** Name of a guest, or its VMID if it has no name. */
-export function nameOf({name, vmid}: Pick<Guest, 'name' | 'vmid'>): string {
+export function guestNameOrId({name, vmid}: Pick<Guest, 'name' | 'vmid'>): string {
   return name ?? String(vmid)
 }
 
 /** Command topic of a guest type: `homelab proxmox vm …`. */
-export function topicOf(type: GuestType): 'lxc' | 'vm' {
+export function commandTopic(type: GuestType): 'lxc' | 'vm' {
   return type === 'qemu' ? 'vm' : 'lxc'
 }
 

@@ -8,14 +8,14 @@ import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
 import {Hints} from '../../cli/output/hints.js'
 import {exitCodeOfResults, failedText, markAsPreviews, showResults, targetErrors} from '../../cli/output/results.js'
-import {timingOf} from '../../cli/process/environment.js'
+import {createTiming} from '../../cli/process/environment.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {deploymentOf, type DeploymentRecord} from '../../config/deployments.js'
 import {stateFolder} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
-import {EXIT_CODES, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, topicOf} from '../../domain/guest.js'
+import {EXIT_CODES, failureExitCode, failure, type Failure} from '../../domain/failure.js'
+import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {didYouMean} from '../../domain/text/suggest.js'
@@ -362,7 +362,7 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
     const {catalogDatabase, database} = await this.#databasesOf(settings)
-    const timing = timingOf(this.runtime)
+    const timing = createTiming(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
     // Keep the latest cluster connection, to check later whether the cluster is simulated. A simulator behind a
     // forwarded port is only recognized after connecting.
@@ -615,7 +615,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const stopped = this.interruption.stopped ?? (failures.has('interrupted') ? 'interrupted' : undefined)
     const isStopped = stopped === 'interrupted' || stopped === 'terminated'
     const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
-    const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
+    const code = stopsAtFailure && failed ? failureExitCode(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
     // A backup run is followed by a separate run that copies the backups. If the backup run has ended, it was the copy
     // run that was interrupted, so suggest `resume` without a run ID.
@@ -675,7 +675,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const names = guests.map((guest) => guestLabel(guest)).join(', ')
     const {name, type, vmid} = guests[0]!
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
-    const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
+    const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${commandTopic(type)}${selector}, backup: false}`
     await this.warning(
       `the config file does not list ${counted(guests.length, 'guest')}: ${names}. The autopilot only backs up listed guests. To silence this warning, list each guest under "services", e.g. with backups off: ${example}`,
     )

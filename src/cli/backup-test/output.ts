@@ -1,7 +1,7 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, failureDocument, type Failure} from '../../domain/failure.js'
-import {guestLabel, nameOf, topicOf} from '../../domain/guest.js'
+import {guestLabel, guestNameOrId, commandTopic} from '../../domain/guest.js'
 import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted, oneLine} from '../../domain/text/lines.js'
@@ -52,7 +52,7 @@ function testText(test: BackupTest): Prose {
     removed.length > 0 && `tested without: ${removed.join(', ')}`,
     ...test.warnings,
     keptAs !== undefined &&
-      prose`kept as ${keptAs}. To delete it: ${homelab`proxmox ${topicOf(test.type)} delete ${keptAs} --force`}`,
+      prose`kept as ${keptAs}. To delete it: ${homelab`proxmox ${commandTopic(test.type)} delete ${keptAs} --force`}`,
     test.hint,
   ])
 }
@@ -67,7 +67,12 @@ function indented(lines: readonly (Prose | false | undefined)[]): Prose {
 export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
   const results = outcomes.map((outcome) => {
     const backup = outcome.backup && withCreatedAt(outcome.backup)
-    const fields = {target: nameOf(outcome), ok: true, ...more, ...defined({...outcome, backup, screenshot: undefined})}
+    const fields = {
+      target: guestNameOrId(outcome),
+      ok: true,
+      ...more,
+      ...defined({...outcome, backup, screenshot: undefined}),
+    }
     if (!('result' in outcome) || outcome.result === 'booted') return fields
     return {...fields, ok: false, ...failureDocument(failureOf(outcome))}
   })
@@ -86,7 +91,10 @@ export function testErrors(outcomes: readonly Outcome[]): Failure[] {
   for (const outcome of outcomes) {
     if (!('result' in outcome) || outcome.result === 'booted') continue
 
-    errors.push({...failureOf(outcome), message: oneLine(`${nameOf(outcome)}: ${outcome.result}: ${outcome.reason}`)})
+    errors.push({
+      ...failureOf(outcome),
+      message: oneLine(`${guestNameOrId(outcome)}: ${outcome.result}: ${outcome.reason}`),
+    })
   }
 
   return errors

@@ -2,7 +2,7 @@
 
 import type {AuditCode} from '../../domain/audit/codes.js'
 import type {GuestAudit} from '../../domain/audit/report.js'
-import {nameOf, type GuestRef} from '../../domain/guest.js'
+import {guestNameOrId, type GuestRef} from '../../domain/guest.js'
 import {NO_BACKUP, type BackupTest} from '../../domain/restore-test/result.js'
 import {counted} from '../../domain/text/lines.js'
 
@@ -60,8 +60,8 @@ export function headlineOf(rows: readonly ReportRow[]): string {
   const booted = total - count(relevant.filter(({test}) => test?.result !== 'booted'))
   if (total === 1) {
     const {guest, test} = relevant[0]!
-    if (booted === 1) return `${nameOf(guest)} booted from backup`
-    return `The backup of ${nameOf(guest)} ${test?.result === 'failed' ? 'failed its test' : 'is not confirmed'}`
+    if (booted === 1) return `${guestNameOrId(guest)} booted from backup`
+    return `The backup of ${guestNameOrId(guest)} ${test?.result === 'failed' ? 'failed its test' : 'is not confirmed'}`
   }
 
   if (booted < total) return `${booted} of ${counted(total, 'guest')} booted from backup`

@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
 import {raw} from 'hono/html'
 import type {GuestAudit} from '../../domain/audit/report.js'
-import {guestNoun, nameOf} from '../../domain/guest.js'
+import {guestNoun, guestNameOrId} from '../../domain/guest.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
@@ -95,9 +95,9 @@ function GuestTable({now, rows}: {readonly rows: readonly ReportRow[]; readonly 
           <tr class={TONES[state]}>
             <th scope="row">
               {test === undefined ? (
-                printable(nameOf(guest))
+                printable(guestNameOrId(guest))
               ) : (
-                <a href={`#test-${index}`}>{printable(nameOf(guest))}</a>
+                <a href={`#test-${index}`}>{printable(guestNameOrId(guest))}</a>
               )}
               <small>
                 {guestNoun(guest.type)} {guest.vmid}
@@ -144,7 +144,7 @@ function Card({id, row, test}: TestProps & {readonly id: string; readonly row: R
     <article id={id} class={TONES[row.state]}>
       <div>
         <div class="title">
-          <h3>{printable(nameOf(row.guest))}</h3>
+          <h3>{printable(guestNameOrId(row.guest))}</h3>
           <span class="state">{row.state}</span>
           <span class="quiet">
             {guestNoun(type)} {vmid}
@@ -218,7 +218,7 @@ function Screen({test}: TestProps) {
     const source = `data:image/png;base64,${Buffer.from(screenshot).toString('base64')}`
     return (
       <label class="screen">
-        <img src={source} alt={`The screen of ${printable(nameOf(test))} at the end of the test`} />
+        <img src={source} alt={`The screen of ${printable(guestNameOrId(test))} at the end of the test`} />
         <small class="enlarge">
           <input type="checkbox" /> Enlarge
         </small>

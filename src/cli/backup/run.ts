@@ -1,6 +1,6 @@
 import {err, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {guestNameOrId, guestLabel, type Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import {BackupRunService, type BackupPreview, type BackupResult} from '../../services/backup/run.js'
@@ -47,7 +47,7 @@ export async function backUpGuests(
 
   return runChanges<Guest, Partial<BackupPreview>, WithCreatedAt<BackupResult>>(
     command,
-    {targets: guests, several, nameOf, queueOf: ({node}) => node, plan},
+    {targets: guests, several, nameOf: guestNameOrId, queueOf: ({node}) => node, plan},
     {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
     {
       planned: ({storage}, guest) => `would back up ${guestLabel(guest)} on ${guest.node} to ${storage}`,

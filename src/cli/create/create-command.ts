@@ -3,7 +3,7 @@ import {compact} from '../../domain/compact.js'
 import {keyWithUserData} from '../../domain/create/access-defaults.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {nameOf, guestNoun, topicOf} from '../../domain/guest.js'
+import {guestNameOrId, guestNoun, commandTopic} from '../../domain/guest.js'
 import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import {accessTo} from '../../services/create/access.js'
 import {singleGuests} from '../../services/create/batch.js'
@@ -17,7 +17,7 @@ import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import type {Typed} from '../ask-missing.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges, applyOptions, plannedTogether, type ChangeOutput} from '../change.js'
-import {nodeShellOf} from '../node/node-shell.js'
+import {createNodeShell} from '../node/node-shell.js'
 import {terminalWidth} from '../output/wrap.js'
 import {readDefaultKey} from '../process/ssh-keys.js'
 import type {Answers, Question} from '../terminal/questions.js'
@@ -101,7 +101,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     flags: CreationFlags,
   ): Promise<GuestBatches<R>> {
     const defaultKey = flags['no-ssh-key'] ? 'declined' : await readDefaultKey(this.environment.home)
-    const ssh = await nodeShellOf(this)
+    const ssh = await createNodeShell(this)
     const complete = (request: R): R => ({
       ...request,
       ...(!request.rootLogin && {ssh}),
@@ -149,7 +149,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const {name = '', waitFor = []} = batches[0]?.request ?? {}
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : name
     const withAddresses = plans.map((plan) => this.withAddress(plan, waitFor, flags))
-    const result = await runChanges(this, plannedTogether(withAddresses, nameOf, several), flags, {
+    const result = await runChanges(this, plannedTogether(withAddresses, guestNameOrId, several), flags, {
       progress: `create ${what}`,
       planned: (preview) => this.previewText(preview, plans),
       done: createdText,
@@ -169,7 +169,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     if (this.argv.some((word) => /=|:\/\/|^--?$|-stdin$/.test(word))) return undefined
 
     const typed = this.argv.filter((word) => word !== '--if-not-exists')
-    return homelab`proxmox ${topicOf(this.guestType)} create ${typed} --if-not-exists`
+    return homelab`proxmox ${commandTopic(this.guestType)} create ${typed} --if-not-exists`
   }
 
   /** Plans to complete or start the guests that exist, and to create the others. Each batch must be a single guest. */
@@ -208,7 +208,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
 
   /** Prints the choices that were made for a guest. */
   private announce(preview: ExistingGuest | GuestPreview, several: boolean): void {
-    const prefix = several ? `${nameOf(preview)}: ` : ''
+    const prefix = several ? `${guestNameOrId(preview)}: ` : ''
     const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
     if (reason !== undefined) this.detail(prefix + reason)
 
@@ -236,10 +236,10 @@ export abstract class GuestCreateCommand extends BaseCommand {
       if (guest.changed && !flags.wait) return guest
 
       const {address, needsAgent, next} = await accessTo(await this.pve(), guest, waitFor, hasRootKey)
-      if (guest.changed && needsAgent) options.onWarning?.(`${nameOf(guest)} ${NO_ADDRESS}`)
+      if (guest.changed && needsAgent) options.onWarning?.(`${guestNameOrId(guest)} ${NO_ADDRESS}`)
       if (guest.changed && next !== undefined) {
-        const target = flags['allow-duplicate'] ? guest.vmid : nameOf(guest)
-        this.#nextCommand ??= homelab`proxmox ${topicOf(guest.type)} ${next} ${target}`
+        const target = flags['allow-duplicate'] ? guest.vmid : guestNameOrId(guest)
+        this.#nextCommand ??= homelab`proxmox ${commandTopic(guest.type)} ${next} ${target}`
       }
 
       return {...guest, ...defined({address})}

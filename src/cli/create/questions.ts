@@ -4,11 +4,11 @@ import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {isDriverDisc, DEFAULT_OS} from '../../domain/create/vm-hardware.js'
 import {WINDOWS_RELEASES} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
-import {guestNoun, topicOf} from '../../domain/guest.js'
+import {guestNoun, commandTopic} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {nodeObstacle} from '../../domain/node/node.js'
-import {holdsDisksOf, type NodeStorage} from '../../domain/storage/storage.js'
+import {canHoldDisks, type NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {formatSize, parseSize, type SizeUnit} from '../../domain/text/size.js'
@@ -157,7 +157,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
           {
             value: 'cancel',
             text: 'Cancel',
-            details: `later: ${String(homelab`proxmox ${topicOf(type)} create --help`)}`,
+            details: `later: ${String(homelab`proxmox ${commandTopic(type)} create --help`)}`,
           },
         ]
       },
@@ -281,7 +281,7 @@ function storageChoices({resources, type}: WizardContext, node: string | undefin
   const storages = resources.storages.filter((storage) => node === undefined || storage.node === node)
   const whyUnsuitable = (storage: NodeStorage): string | undefined => {
     if (!storage.available) return 'not active'
-    return holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
+    return canHoldDisks(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
   }
 
   const choices = storages
@@ -312,6 +312,6 @@ export function savedDefaults(resources: ClusterResources, answers: Answers): Re
   const chosen = resources.storages.find(
     (storage) => storage.node === node && storage.storage === first(answers, '--storage'),
   )
-  const suitsBoth = chosen !== undefined && holdsDisksOf(chosen, 'qemu') && holdsDisksOf(chosen, 'lxc')
+  const suitsBoth = chosen !== undefined && canHoldDisks(chosen, 'qemu') && canHoldDisks(chosen, 'lxc')
   return defined({storage: suitsBoth ? chosen.storage : undefined, bridge: first(answers, '--bridge')})
 }

@@ -9,7 +9,7 @@ import type {Guest} from '../../domain/guest.js'
 import type {SetupScript} from '../../services/create/setup-script.js'
 import type {BaseCommand} from '../base-command.js'
 import {NodeRoutes} from '../node/node-routes.js'
-import {nodeShellOf} from '../node/node-shell.js'
+import {createNodeShell} from '../node/node-shell.js'
 import {runInContainer} from '../shell/container-shell.js'
 import {Ssh} from '../shell/ssh.js'
 
@@ -42,7 +42,7 @@ export async function connectSetupScript(
     return writePrivateFile(path.join(stateFolder(environment), 'logs', name), log)
   }
 
-  return {userData, exec, saveLog, ssh: await nodeShellOf(caller)}
+  return {userData, exec, saveLog, ssh: await createNodeShell(caller)}
 }
 
 function writePrivateFile(file: string, content: Uint8Array): ResultAsync<string, Failure> {

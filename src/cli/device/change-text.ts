@@ -1,6 +1,6 @@
 import {hasStalePendingSize, type DiskLine} from '../../domain/device/disks.js'
 import type {NicLine} from '../../domain/device/nics.js'
-import {topicOf, guestLabel} from '../../domain/guest.js'
+import {commandTopic, guestLabel} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {DeviceAction, DeviceChange, DeviceFacts, DevicePreview} from '../../services/device/change.js'
@@ -96,7 +96,7 @@ function restart({restartNeeded}: DeviceFacts): string {
 /** Notes about the change, and what to do next. */
 function remarks(change: DeviceChange): Prose[] {
   const {action, destroyed, keptAs, restartNeeded, type, volume} = change
-  const topic = topicOf(type)
+  const topic = commandTopic(type)
   const name = change.name ?? change.vmid
   return [
     ...(restartNeeded === true

@@ -4,7 +4,7 @@ import type {RequestedDisk} from '../../domain/device/requested-disk.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {nodeShellOf} from '../node/node-shell.js'
+import {createNodeShell} from '../node/node-shell.js'
 import {overcommitFlag} from '../placement-flags.js'
 import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 
@@ -79,6 +79,6 @@ export abstract class GuestDiskPlaceCommand extends DeviceChangeCommand<{name: s
   ) {
     const {action} = this
     const requested = {text: disk, action, overcommit, ...defined({keepExisting, mount, slot, storage, workingStorage})}
-    return (await this.use(DiskPlaceService)).place(this.guestType, name, requested, await nodeShellOf(this))
+    return (await this.use(DiskPlaceService)).place(this.guestType, name, requested, await createNodeShell(this))
   }
 }

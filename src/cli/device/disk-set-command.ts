@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {nodeShellOf} from '../node/node-shell.js'
+import {createNodeShell} from '../node/node-shell.js'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
 
 const onOffFlag = (description: string) => Flags.boolean({allowNo: true, description})
@@ -59,6 +59,6 @@ export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, 
 
     const options = Object.fromEntries(given.map((flag) => [OPTIONS[flag], String(flags[flag])]))
     const disks = await this.use(DiskPlaceService)
-    return disks.set(this.guestType, name, disk, options, await nodeShellOf(this))
+    return disks.set(this.guestType, name, disk, options, await createNodeShell(this))
   }
 }

@@ -9,7 +9,7 @@ import type {Session} from '../../proxmox/settings.js'
 import {Pve} from '../../repositories/pve.js'
 import {RevertService, type InFlight, type Recorded} from '../../services/resource/revert.js'
 import {printable} from '../output/text-width.js'
-import {timingOf} from '../process/environment.js'
+import {createTiming} from '../process/environment.js'
 import {externalNetwork} from '../process/external-network.js'
 import {processRuntime, type Runtime} from '../process/runtime.js'
 
@@ -61,7 +61,7 @@ export async function runWatchdog(input: Readable, output: Writable, runtime: Ru
   const job = await receive<Job>()
   if (job === undefined) return
 
-  const timing = timingOf(runtime)
+  const timing = createTiming(runtime)
   // A firewall that locks us out blocks new connections, so all requests share the one that is kept open.
   const connection = resumeSession(job.session, {clock: timing, random: timing.random}, 1)
   const watchdog = new Watchdog(job, new Pve(connection, timing, externalNetwork), runtime)

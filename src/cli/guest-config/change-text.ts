@@ -1,5 +1,5 @@
 import {differenceLines} from '../../domain/guest-config/config.js'
-import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import type {ConfigPreview, ConfigChange} from '../../services/guest-config/config.js'
 
@@ -16,7 +16,7 @@ export function changedSentence(changed: ConfigChange, past: string): Prose {
   if (!changed.changed) return `${label}: no changes`
   if (changed.upid !== undefined) return changed.upid
 
-  const topic = topicOf(changed.type)
+  const topic = commandTopic(changed.type)
   const name = changed.name ?? changed.vmid
   const warned = changed.task?.outcome === 'warnings' ? ` with warnings (${changed.task.exitStatus})` : ''
   return joinProse(

@@ -15,7 +15,7 @@ import {confirm} from '../change.js'
 import {duplicateFlag, textsFlag, replaceFlag} from '../flags.js'
 import {changeGuests, guestActionFlags, isSelection, selectGuests} from '../guest/action-command.js'
 import type {FlagValues} from '../list-command.js'
-import {nodeShellOf} from '../node/node-shell.js'
+import {createNodeShell} from '../node/node-shell.js'
 import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
 import {withVariables, type VariableFlags} from './variable-flags.js'
@@ -105,7 +105,7 @@ export async function setConfig(
     past: 'configured',
     targets: guests,
     several: isSelection(flags) || names.length > 1,
-    plan: async (guest) => config.plan(guest, {...request, ssh: await nodeShellOf(command)}),
+    plan: async (guest) => config.plan(guest, {...request, ssh: await createNodeShell(command)}),
     planned: (preview, guest) => plannedSentence(guest, preview, 'configure'),
     question: () => confirmDiskDeletion(command, guests, request, flags),
     done: (changed) => changedSentence(changed, 'configured'),

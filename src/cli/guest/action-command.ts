@@ -1,7 +1,15 @@
 import {Args} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {guestLabel, guestNoun, guestOnNode, nameOf, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {
+  guestLabel,
+  guestNoun,
+  guestOnNode,
+  guestNameOrId,
+  commandTopic,
+  type Guest,
+  type GuestType,
+} from '../../domain/guest.js'
 import {homelab, type Prose} from '../../domain/text/advice.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import type {Plan} from '../../services/operation/plan.js'
@@ -85,12 +93,12 @@ export async function changeGuests<Preview extends object, Change extends GuestC
   {check, done, past, planned, question, row, verb, ...change}: GuestAction<Preview, Change>,
 ): Promise<ChangeOutput<Preview, Change>> {
   const about = (guest: Guest) => ({action: verb, ...guestOnNode(guest), status: guest.status})
-  return runChanges<Guest, Preview, Change>(command, {...change, nameOf, about}, flags, {
+  return runChanges<Guest, Preview, Change>(command, {...change, nameOf: guestNameOrId, about}, flags, {
     planned,
     refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
     done,
     row,
-    check: (_preview, guest) => check?.(guest) ?? homelab`proxmox ${topicOf(guest.type)} show ${guest.vmid}`,
+    check: (_preview, guest) => check?.(guest) ?? homelab`proxmox ${commandTopic(guest.type)} show ${guest.vmid}`,
     summary: (results, started) => summaryLine(results, started, past),
     ...(change.several && {progress: verbInProse(verb)}),
     ...(question !== undefined && {question}),
@@ -180,7 +188,7 @@ export abstract class GuestActionCommand<
     const asks = this.ask === 'always' || (this.ask === 'selection' && selection)
     return changeGuests<Preview, Change>(this, flags, {
       // Unlike `show`, this also works after a deletion.
-      check: ({type}) => homelab`proxmox ${topicOf(type)} list`,
+      check: ({type}) => homelab`proxmox ${commandTopic(type)} list`,
       verb: this.verb,
       past: this.past,
       targets: guests,

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {guestNoun, nameOf, type Guest} from '../../domain/guest.js'
+import {guestNoun, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {NodeLimit} from '../../services/operation/node-limit.js'
@@ -63,7 +63,7 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
     const {all = false, selector: selectors = []} = flags
     const selected = await this.unwrap(finder.select(this.guestType, {names, selectors, all, allowEmpty: true}))
     const skipped = this.skipsStopped && isSelection(flags) ? selected.filter(({status}) => status === 'stopped') : []
-    if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(nameOf).join(', ')}`)
+    if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(guestNameOrId).join(', ')}`)
 
     const rows = await this.rowsOfSeveral(selected.filter((guest) => !skipped.includes(guest)))
     return this.present<Row[], Row>(rows, {columns: [...ownerColumns, ...this.columns], empty: `no ${this.noun} found`})
@@ -91,11 +91,11 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
     const limit = new NodeLimit()
     const read = async (guest: Guest) => {
       const result = await limit.run(guest.node, () => this.rowsOf(guest))
-      return result.map((rows) => rows.map((row) => ({vmid: guest.vmid, guest: nameOf(guest), ...row})))
+      return result.map((rows) => rows.map((row) => ({vmid: guest.vmid, guest: guestNameOrId(guest), ...row})))
     }
 
     const parallel = Math.max(1, guests.length)
-    const done = await fanOut(guests, nameOf, read, {parallel, failFast: false, signal: this.signal})
+    const done = await fanOut(guests, guestNameOrId, read, {parallel, failFast: false, signal: this.signal})
     this.endWith(exitCodeOfResults(done, guests.length))
     for (const failed of targetErrors(done)) await this.printError(failed)
     return done.flatMap((result) => (result.ok ? result.value : []))

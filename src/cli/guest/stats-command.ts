@@ -1,5 +1,5 @@
 import {Args} from '@oclif/core'
-import {guestLabel, guestNoun, nameOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, guestNoun, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {StatsService, type GuestStats} from '../../services/guest/stats.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {selectorFlags} from '../flags.js'
@@ -26,7 +26,7 @@ export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> 
       parallel: Math.max(1, guests.length),
       columns: statsColumns,
       empty: `no ${guestNoun(this.guestType)}s found`,
-      nameOf,
+      nameOf: guestNameOrId,
       read: (guest, span) => service.read(guest, span),
       title(stats) {
         const {node, status, uptimeSeconds = 0} = stats

@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {guestNameOrId, guestLabel, type Guest} from '../../domain/guest.js'
 import {joinProse} from '../../domain/text/advice.js'
 import {WaitService, type WaitReport, type WaitRequest} from '../../services/guest/wait.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -56,7 +56,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
 
     // All guests are checked at the same time, so that one that never meets the condition does not delay others. The number of
     // parallel requests is limited for each node.
-    const done = await fanOut(guests, nameOf, (guest) => waits.wait(guest, request, waitOptions), {
+    const done = await fanOut(guests, guestNameOrId, (guest) => waits.wait(guest, request, waitOptions), {
       parallel: Math.max(1, guests.length),
       failFast: false,
       signal: this.signal,

@@ -1,18 +1,18 @@
 import {Errors, type Command, type Hook} from '@oclif/core'
-import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
+import {failureExitCode, failure, type Failure} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {closest} from '../../domain/text/suggest.js'
 import {splitLeadingContexts, typedContext} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
 import {Hints} from '../output/hints.js'
 import {reportFailure} from '../output/report.js'
-import {runtimeOf} from '../process/runtime.js'
+import {resolveRuntime} from '../process/runtime.js'
 import {unexpectedArguments} from '../usage-errors.js'
 import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
 
 /** Reports an unknown command as a usage error, with a suggestion. It never runs a command, because a leading -c is gone. */
 const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
-  const runtime = runtimeOf(config)
+  const runtime = resolveRuntime(config)
   const line = splitLeadingContexts(runtime.argv).rest
   // oclif splits a UPID at its colons, and drops the same number of following words.
   const end = line.findIndex((word) => word.startsWith('-'))
@@ -28,7 +28,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
     runtime,
     wantsErrorDocument(rest, runtime.env),
   )
-  throw new Errors.ExitError(exitCodeOf(failed))
+  throw new Errors.ExitError(failureExitCode(failed))
 }
 
 /** Removes `proxmox`. No other top-level word has the name of a topic below it, so one tree is enough for all commands. */

@@ -32,7 +32,7 @@ export async function nodePipeOf(command: BaseCommand): Promise<NodePipe> {
 }
 
 /** `nodeShell` for the cluster and the SSH settings of a command. Its changes are recorded in the history. */
-export async function nodeShellOf(command: BaseCommand): Promise<NodeShell> {
+export async function createNodeShell(command: BaseCommand): Promise<NodeShell> {
   const shell = nodeShell(command.runtime, await command.pve(), (await command.settings()).ssh)
   const beforeWrite: BeforeWrite = async (request) => (await command.recording()).before(request)
   return Object.assign(shell, {beforeWrite})

@@ -1,4 +1,4 @@
-import {exitCodeOf, EXIT_CODES, failureDocument, type Failure} from '../../domain/failure.js'
+import {failureExitCode, EXIT_CODES, failureDocument, type Failure} from '../../domain/failure.js'
 import {joinProse, type Prose} from '../../domain/text/advice.js'
 import type {TargetResult} from '../../services/operation/fan-out.js'
 import type {BaseCommand} from '../base-command.js'
@@ -91,7 +91,7 @@ export function exitCodeOfResults(done: readonly TargetResult<unknown>[], reques
   const failures = done.filter((result) => !result.ok).map(({error}) => error)
   if (failures.length === 0) return 0
 
-  const codes = new Set(failures.map((failed) => exitCodeOf(failed)))
+  const codes = new Set(failures.map((failed) => failureExitCode(failed)))
   const [only] = codes
   const haveAllFailed = failures.length === requested && failures.length === done.length
   return haveAllFailed && codes.size === 1 && only !== undefined ? only : EXIT_CODES.partial

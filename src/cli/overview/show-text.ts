@@ -1,4 +1,4 @@
-import {guestLabel, topicOf} from '../../domain/guest.js'
+import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {PendingValue} from '../../services/guest-config/config.js'
 import type {ShownGuest} from '../../services/overview/show.js'
@@ -64,7 +64,7 @@ function stateFields(guest: ShownGuest): Field[] {
     ['Tags', guest.tags.join(', ')],
     ['Addresses', limited(guest.ipAddresses ?? []).join(', ')],
     ['User', guest.user],
-    ['Login', isRunning && address && homelab`proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`],
+    ['Login', isRunning && address && homelab`proxmox ${commandTopic(guest.type)} ssh ${guest.vmid}`],
   ]
 }
 

@@ -3,7 +3,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import type {Timing} from '../../repositories/pve.js'
 import type {Runtime} from './runtime.js'
 
-export function environmentOf(runtime: Runtime, config: Interfaces.Config): AppEnvironment {
+export function createEnvironment(runtime: Runtime, config: Interfaces.Config): AppEnvironment {
   return {
     configDir: config.configDir,
     cwd: runtime.cwd,
@@ -17,7 +17,7 @@ export function environmentOf(runtime: Runtime, config: Interfaces.Config): AppE
 }
 
 /** Clock and random numbers for services. */
-export function timingOf(runtime: Runtime): Timing {
+export function createTiming(runtime: Runtime): Timing {
   return {
     now: () => runtime.now(),
     random: () => runtime.random(),

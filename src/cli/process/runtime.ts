@@ -155,7 +155,7 @@ export function wantsColor(stream: OutputStream, env: Runtime['env']): boolean {
 }
 
 /** The runtime of a command. Tests pass their own with oclif's load options. */
-export function runtimeOf(config: Interfaces.Config): Runtime {
+export function resolveRuntime(config: Interfaces.Config): Runtime {
   const {options} = config as {options?: {runtime?: Runtime}}
   return options?.runtime ?? processRuntime()
 }

@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, fail, type Failure} from '../../domain/failure.js'
-import {guestOnNode, nameOf, type Guest} from '../../domain/guest.js'
+import {guestOnNode, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {utf8Text} from '../../domain/text/bytes.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -104,7 +104,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
   private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags): Promise<object> {
     this.sharedInput = await this.readSharedInput(flags)
-    const done = await fanOut(guests, nameOf, async (guest) => this.runLabelled(guest, command, flags), {
+    const done = await fanOut(guests, guestNameOrId, async (guest) => this.runLabelled(guest, command, flags), {
       parallel: flags.parallel,
       failFast: flags['fail-fast'],
       signal: this.signal,
@@ -199,7 +199,7 @@ function labelled(guest: Guest, output: Uint8Array = new Uint8Array()): Uint8Arr
   // latin1 preserves bytes that are not valid UTF-8.
   const lines = Buffer.from(output).toString('latin1').split('\n')
   if (lines.at(-1) === '') lines.pop()
-  return Buffer.from(lines.map((line) => `${printable(nameOf(guest))}: ${line}\n`).join(''), 'latin1')
+  return Buffer.from(lines.map((line) => `${printable(guestNameOrId(guest))}: ${line}\n`).join(''), 'latin1')
 }
 
 /** The JSON result of a command in a guest. */

@@ -1,6 +1,6 @@
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {dictionary} from '../../domain/dictionary.js'
-import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, commandTopic, type Guest} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
@@ -191,7 +191,7 @@ export function press(state: TopState, key: string): ForegroundCommand | TopStat
   const errand =
     verb === undefined
       ? {id: 'proxmox:snapshot:create', argv: [vmid]}
-      : {id: `proxmox:${topicOf(guest.type)}:${verb}`, argv: [vmid, ...flags]}
+      : {id: `proxmox:${commandTopic(guest.type)}:${verb}`, argv: [vmid, ...flags]}
   const question = QUESTIONS[key]
   if (question === undefined) return errand
   return {...state, asked: {errand, question: `${question} ${guest.name ?? guestLabel(guest)}?`}}

@@ -5,7 +5,7 @@ import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/r
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
-import {topicOf, type Guest, type GuestType} from '../guest.js'
+import {commandTopic, type Guest, type GuestType} from '../guest.js'
 import {homelab, inSequence, joinProse, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {shellWord} from '../text/shell-words.js'
@@ -107,7 +107,8 @@ function includeDisks(
   const [first, ...others] = virtual
   if (first === undefined) return {advice: 'Back up the files on physical disks from inside the VM.'}
 
-  const include = (guest: string, key: string) => homelab`proxmox ${topicOf(type)} disk set ${guest} ${key} --backup`
+  const include = (guest: string, key: string) =>
+    homelab`proxmox ${commandTopic(type)} disk set ${guest} ${key} --backup`
   return {
     advice: type === 'lxc' ? 'The fix takes effect when the container restarts.' : undefined,
     // The command takes one guest. With the VMID as the default, `findingsOf` does not merge the faults of several.

@@ -2,7 +2,7 @@ import {compact} from '../compact.js'
 import {defined} from '../defined.js'
 import type {Finding, Severity} from '../finding.js'
 import {groupBy} from '../group-by.js'
-import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
+import {guestArgumentFor, guestNameOrId, type Guest} from '../guest.js'
 import {homelab, inSequence, type Advice, type Prose} from '../text/advice.js'
 import {shortList} from '../text/lines.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
@@ -91,6 +91,6 @@ function rankOf({code, severity}: AuditFinding): number {
 }
 
 function namesOf(guests: readonly Guest[]): string {
-  const names = guests.map((guest) => nameOf(guest))
+  const names = guests.map((guest) => guestNameOrId(guest))
   return names.length <= MAX_NAMES + 1 ? names.join(', ') : shortList(names, MAX_NAMES)
 }

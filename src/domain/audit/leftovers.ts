@@ -1,4 +1,4 @@
-import {topicOf} from '../guest.js'
+import {commandTopic} from '../guest.js'
 import {homelab} from '../text/advice.js'
 import {DAY_MS} from '../time/duration.js'
 import type {AuditFacts} from './facts.js'
@@ -16,7 +16,7 @@ export function leftoverFaults(facts: AuditFacts): Fault[] {
     .map((guest) => {
       const fault = warning('test-guest-left', 'left over from a restore test for more than a day', {
         advice: 'It takes up space, and jobs for all guests back it up.',
-        fix: (guests) => homelab`proxmox ${topicOf(guest.type)} delete ${guests} --force`,
+        fix: (guests) => homelab`proxmox ${commandTopic(guest.type)} delete ${guests} --force`,
       })
       return {...fault, guest}
     })

@@ -4,9 +4,9 @@ import type {FailureDetails, FailureReason} from '../failure-details.js'
 import {failure, type Failure} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {attachedSeed} from '../guest-config/seed-volume.js'
-import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
+import {commandTopic, guestLabel, guestNoun, type Guest} from '../guest.js'
 import {nodeNotFound} from '../node/node.js'
-import {holdsDisksOf} from '../storage/storage.js'
+import {canHoldDisks} from '../storage/storage.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
 
 /** Everything that decides whether a clone is possible. */
@@ -31,7 +31,7 @@ export function cloneObstacle(question: CloneFacts, resources: ClusterResources)
 /** Checks the kind of clone: linked or full, of the current state or of a snapshot. */
 function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFacts): Failure | undefined {
   const label = guestLabel(source)
-  const tool = topicOf(source.type)
+  const tool = commandTopic(source.type)
   const seed = attachedSeed(config)
   if (seed !== undefined) {
     return refused('has-seed', `${label} still has its seed image, so a clone would get its identity and secrets`, {
@@ -134,7 +134,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
   if (storage !== undefined) {
     for (const on of new Set([source.node, target])) {
       const targetStorage = seen(on, storage)
-      const able = storages.filter((entry) => entry.node === on && entry.available && holdsDisksOf(entry, source.type))
+      const able = storages.filter((entry) => entry.node === on && entry.available && canHoldDisks(entry, source.type))
       const hint = `Storages on ${on}: ${able.map((entry) => entry.storage).join(', ') || 'none'}`
       if (targetStorage === undefined) {
         return refused('storage-not-on-node', `storage ${storage} is not on node ${on}`, {
@@ -150,7 +150,7 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
         })
       }
 
-      if (!holdsDisksOf(targetStorage, source.type)) {
+      if (!canHoldDisks(targetStorage, source.type)) {
         return refused('storage-content', `storage ${storage} does not hold disks of ${guestNoun(source.type)}s`, {
           hint,
           details: {storage, node: on},

@@ -4,7 +4,7 @@ import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest} from '../guest.js'
 import {guestNeeds} from '../placement/needs.js'
 import type {CloneRoute} from '../placement/placement.js'
-import {holdsDisksOf, type NodeStorage} from '../storage/storage.js'
+import {canHoldDisks, type NodeStorage} from '../storage/storage.js'
 import {cloneObstacle} from './clone-check.js'
 
 /** A full clone that is wanted on a node without a copy of its template. */
@@ -30,7 +30,7 @@ export function migrationRoute(clone: RemoteClone, resources: ClusterResources):
     return undefined
   }
 
-  const usable = resources.storages.filter((entry) => entry.available && holdsDisksOf(entry, source.type))
+  const usable = resources.storages.filter((entry) => entry.available && canHoldDisks(entry, source.type))
   const onSource = usable.filter(({node}) => node === source.node)
   const onTarget = usable.filter(({node}) => node === target)
   const isLocal = (name: string) => resources.storages.some((entry) => entry.storage === name && !entry.shared)

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {compact} from '../compact.js'
 import {diskValue} from '../device/disk-spec.js'
-import {storageOf} from '../device/disks.js'
+import {parseStorageId} from '../device/disks.js'
 import {checkGateways, netValue, numberedNets, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
 import {fail, type Failure} from '../failure.js'
@@ -58,7 +58,7 @@ export function containerCloneOptions(
   const nics = changedNics({creation, setup}, config)
   if (nics.isErr()) return err(nics.error)
 
-  const storage = creation.storage ?? storageOf(String(config['rootfs'] ?? '').split(',')[0] ?? '') ?? ''
+  const storage = creation.storage ?? parseStorageId(String(config['rootfs'] ?? '').split(',')[0] ?? '') ?? ''
   const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys({...config, ...setup.options})))
   if (mountKeys.isErr()) return err(mountKeys.error)
   return ok({

@@ -5,7 +5,7 @@ import {fail, failure, type Failure} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {Unfinished} from '../guest-config/origin.js'
-import {guestLabel, topicOf, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
+import {guestLabel, commandTopic, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
 import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 import {scriptLogHint} from './setup-script.js'
 
@@ -62,7 +62,7 @@ export function adoptsVolume(vmid: number, settings: Config): boolean {
 /** Tells the user how to finish or remove an unfinished guest. */
 export function finishHint(guest: GuestOnNode & {readonly status?: string}): Prose {
   const force = guest.status === 'running' ? ['--force'] : []
-  const removal = homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} ${force} --yes`
+  const removal = homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} ${force} --yes`
   return prose`To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
@@ -112,7 +112,7 @@ export function checkUserDataResumable(
 export function otherSource(guest: GuestOnNode, {template}: Unfinished): Failure {
   const source = template.length === 0 ? 'is not a clone' : `was cloned from ${template.at(-1)}`
   return failure('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node} from this source: it ${source}`, {
-    hint: prose`Use its original source, or remove it and try again: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`}`,
+    hint: prose`Use its original source, or remove it and try again: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} --yes`}`,
     details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
   })
 }

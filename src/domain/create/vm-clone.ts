@@ -1,5 +1,5 @@
 import {ok, safeTry, type Result} from 'neverthrow'
-import {bootDisk, storageOf} from '../device/disks.js'
+import {bootDisk, parseStorageId} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
 import {bootOrder, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
@@ -54,7 +54,7 @@ export function cloneOptions(
   }
 
   const boot = bootDisk(config)
-  const storage = creation.storage ?? storageOf(String(config[boot ?? ''] ?? '').split(',')[0] ?? '') ?? ''
+  const storage = creation.storage ?? parseStorageId(String(config[boot ?? ''] ?? '').split(',')[0] ?? '') ?? ''
   const bus = (boot ?? 'scsi0').replace(/\d+$/, '')
   const bridge = creation.bridge ?? netOptions('qemu', String(config['net0'] ?? '')).get('bridge') ?? DEFAULT_BRIDGE
 

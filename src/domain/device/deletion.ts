@@ -1,7 +1,7 @@
 import {failure, type Failure} from '../failure.js'
-import {topicOf, guestLabel, type Guest} from '../guest.js'
+import {commandTopic, guestLabel, type Guest} from '../guest.js'
 import {homelab, prose, runOn} from '../text/advice.js'
-import {disksOf, storageOf, type DiskLine} from './disks.js'
+import {listGuestDisks, parseStorageId, type DiskLine} from './disks.js'
 
 /** A volume that is deleted with its guest. */
 export interface DeletedVolume {
@@ -40,7 +40,7 @@ export function volumesToDelete(
     if (typeof value === 'string') texts[key] = value
   }
 
-  return disksOf(guest.type, {now: texts, next: texts})
+  return listGuestDisks(guest.type, {now: texts, next: texts})
     .filter(({kind, volume}) => kind !== 'cdrom' && kind !== 'bind' && ownerOf(volume) === guest.vmid)
     .map(({key, volume, sizeBytes}: DiskLine) => ({key, volume, ...(sizeBytes !== undefined && {sizeBytes})}))
 }
@@ -49,7 +49,9 @@ export function volumesToDelete(
 export function ownerOf(volume: string): number | undefined {
   const file = volume.slice(volume.lastIndexOf('/') + 1)
   // On a file storage, the directory names the owner, and the file can have any name.
-  const directory = /[/:](\d+)\/[^/]+\.(?:qcow2|raw|vmdk)$/.exec(storageOf(volume) === undefined ? '' : volume)?.[1]
+  const directory = /[/:](\d+)\/[^/]+\.(?:qcow2|raw|vmdk)$/.exec(
+    parseStorageId(volume) === undefined ? '' : volume,
+  )?.[1]
   const owner = directory ?? /(?:^|:)(?:base|basevol|subvol|vm)-(\d+)-/.exec(file)?.[1]
   return owner === undefined ? undefined : Number(owner)
 }
@@ -71,7 +73,7 @@ export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failur
   const {config, guest, linkedClones, replicationJobs, status} = facts
   const {node, vmid} = guest
   const label = guestLabel(guest)
-  const tool = topicOf(guest.type)
+  const tool = commandTopic(guest.type)
   const details = {vmid, node}
   if (isSet(config['protection'])) {
     return failure('protected', `${label} is protected from being removed`, {

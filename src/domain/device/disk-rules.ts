@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
+import {commandTopic, guestLabel, guestNoun, type Guest} from '../guest.js'
 import {homelab, prose} from '../text/advice.js'
 import {formatSize, parseSize} from '../text/size.js'
 import type {DiskKind, GuestDisk} from './disks.js'
@@ -88,8 +88,8 @@ export function newSize(
 
   const name = guest.name ?? guest.vmid
   const smaller = `${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}`
-  const add = homelab`proxmox ${topicOf(guest.type)} disk add ${name} ${smaller}`
-  const remove = homelab`proxmox ${topicOf(guest.type)} disk remove ${name} ${key}`
+  const add = homelab`proxmox ${commandTopic(guest.type)} disk add ${name} ${smaller}`
+  const remove = homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`
   return fail(
     'invalid-parameter',
     `${key} of ${guestLabel(guest)} has ${formatSize(oldBytes)} and cannot shrink to ${formatSize(bytes)}`,

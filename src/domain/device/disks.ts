@@ -56,7 +56,7 @@ const MOUNT_POINTS = 256
 const ORDER = ['rootfs', 'mp', 'virtio', 'scsi', 'sata', 'ide', 'efidisk', 'tpmstate', 'unused']
 
 /** The storage in a volume id; undefined for paths, `none` and `cdrom`. */
-export function storageOf(volume: string): string | undefined {
+export function parseStorageId(volume: string): string | undefined {
   return /^([A-Za-z][\w.-]*):./.exec(volume)?.[1]
 }
 
@@ -65,7 +65,7 @@ export function readDisk(type: GuestType, key: string, value: string): DiskLine 
   const parts = parsePropertyString(value, {defaultKey: 'volume'})
   const volume = parts.get('volume') ?? parts.get('file') ?? ''
   const size = parseSize(parts.get('size') ?? '').unwrapOr(undefined)
-  const storage = storageOf(volume)
+  const storage = parseStorageId(volume)
   const kind = kindOf(type, key, volume, parts)
   const mountPath = kind === 'rootfs' ? '/' : parts.get('mp')
   const format = parts.get('format') ?? (storage === undefined ? undefined : formatInName(volume))
@@ -80,7 +80,7 @@ export function readDisk(type: GuestType, key: string, value: string): DiskLine 
 }
 
 /** All disks of a guest: drives and mount points first, then unused disks. */
-export function disksOf(type: GuestType, settings: GuestSettings): GuestDisk[] {
+export function listGuestDisks(type: GuestType, settings: GuestSettings): GuestDisk[] {
   return settingKeys(settings)
     .filter((key) => isDiskKey(type, key))
     .sort(diskOrder)
@@ -88,7 +88,7 @@ export function disksOf(type: GuestType, settings: GuestSettings): GuestDisk[] {
     .filter((disk) => disk !== undefined)
 }
 
-/** Compares the keys of disks for sorting, in the order of `disksOf`. */
+/** Compares the keys of disks for sorting, in the order of `listGuestDisks`. */
 export function diskOrder(a: string, b: string): number {
   return rank(a) - rank(b) || naturalOrder(a, b)
 }
@@ -118,7 +118,7 @@ export function requireDisk(guest: Guest, settings: GuestSettings, key: string):
   const disk = diskAt(guest.type, settings, key)
   if (disk !== undefined) return ok(disk)
 
-  const keys = disksOf(guest.type, settings).map((disk) => disk.key)
+  const keys = listGuestDisks(guest.type, settings).map((disk) => disk.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no disk "${key}"`, {
     isDefinite: true,
@@ -129,7 +129,7 @@ export function requireDisk(guest: Guest, settings: GuestSettings, key: string):
 
 /** The disk that uses a volume, current or pending. An `unusedN` is returned only if no other disk has the volume. */
 export function diskWithVolume(type: GuestType, settings: GuestSettings, volume: string): GuestDisk | undefined {
-  return disksOf(type, settings).find((disk) => disk.volume === volume || disk.next?.volume === volume)
+  return listGuestDisks(type, settings).find((disk) => disk.volume === volume || disk.next?.volume === volume)
 }
 
 /**
@@ -192,7 +192,7 @@ function taken(guest: Guest, settings: GuestSettings, slot: string): Failure {
 
 /** The bus of the VM's other disks; `scsi` if there are none. */
 function defaultBus(settings: GuestSettings): string {
-  const first = disksOf('qemu', settings).find(({kind}) => kind === 'disk')
+  const first = listGuestDisks('qemu', settings).find(({kind}) => kind === 'disk')
   const bus = first?.key.replace(/\d+$/, '')
   return bus === undefined || bus === 'ide' ? 'scsi' : bus
 }
@@ -269,7 +269,7 @@ export function slotForReassignedDisk(
 /** The container's mount point at a path. */
 export function diskMountedAt(settings: GuestSettings, path: string): GuestDisk | undefined {
   const plain = (text: string | undefined) => text?.replace(/(?<=[^/])\/+$/, '')
-  return disksOf('lxc', settings).find((disk) =>
+  return listGuestDisks('lxc', settings).find((disk) =>
     [disk.mountPath, disk.next?.mountPath].some((mounted) => plain(mounted) === plain(path)),
   )
 }

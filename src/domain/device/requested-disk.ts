@@ -3,7 +3,7 @@ import {fail, type Failure} from '../failure.js'
 import type {GuestSettings} from '../guest-config/pending.js'
 import {guestLabel, type Guest} from '../guest.js'
 import {parseDiskSpec, withBackupDefault, type DiskSpec} from './disk-spec.js'
-import {diskAt, disksOf} from './disks.js'
+import {diskAt, listGuestDisks} from './disks.js'
 
 /** A disk to add to a guest. */
 export interface RequestedDisk {
@@ -35,7 +35,7 @@ export function readRequestedDisk(
   const {action, mount, text} = desired
   const unused = /^unused\d+(?=,|$)/.exec(text)?.[0]
   if (unused !== undefined && diskAt(guest.type, settings, unused) === undefined) {
-    const keys = disksOf(guest.type, settings)
+    const keys = listGuestDisks(guest.type, settings)
       .filter((disk) => disk.unused)
       .map(({key}) => key)
     return fail('not-found', `${guestLabel(guest)} has no "${unused}"`, {

@@ -1,7 +1,7 @@
 import type {GuestSettings} from '../guest-config/pending.js'
 import type {GuestType} from '../guest.js'
 import {ownerOf} from './deletion.js'
-import {disksOf} from './disks.js'
+import {listGuestDisks} from './disks.js'
 
 /** A line of a guest's configuration, or of one of its snapshots, that names a volume. */
 export interface VolumeReference {
@@ -14,7 +14,7 @@ export interface VolumeReference {
 /** The volumes in a configuration: current, pending and unused disks, and saved RAM. */
 export function referencesIn(type: GuestType, settings: GuestSettings): VolumeReference[] {
   const references: VolumeReference[] = []
-  for (const {key, next, volume} of disksOf(type, settings)) {
+  for (const {key, next, volume} of listGuestDisks(type, settings)) {
     references.push({key, volume})
     if (next !== undefined && next.volume !== volume) references.push({key, volume: next.volume})
   }

@@ -1,6 +1,6 @@
 import type {IgnoreRule} from '../audit/ignore.js'
 import type {GuestDisk} from '../device/disks.js'
-import {findGuestsByName, guestArgumentFor, nameOf, topicOf, type Guest} from '../guest.js'
+import {findGuestsByName, guestArgumentFor, guestNameOrId, commandTopic, type Guest} from '../guest.js'
 import type {FileSystemUse} from '../guest/file-systems.js'
 import {prose, homelab, type Prose} from '../text/advice.js'
 import {counted, oneLine, shortList} from '../text/lines.js'
@@ -80,8 +80,8 @@ export function fullFileSystems(
       evidence: guest.type === 'lxc' ? free : `${free}. ${steps}`,
       fix:
         disk === undefined
-          ? homelab`proxmox ${topicOf(guest.type)} disk list ${subject}`
-          : homelab`proxmox ${topicOf(guest.type)} disk resize ${subject} ${disk} ${growth}`,
+          ? homelab`proxmox ${commandTopic(guest.type)} disk list ${subject}`
+          : homelab`proxmox ${commandTopic(guest.type)} disk resize ${subject} ${disk} ${growth}`,
     }
   })
 }
@@ -123,7 +123,7 @@ function diskToGrow({disk, guest}: GuestFileSystems, fileSystemBytes: number): s
 export function unreadGuests(guests: readonly Guest[]): Diagnosis[] {
   if (guests.length === 0) return []
 
-  const names = shortList(guests.map(nameOf), MAX_NAMES)
+  const names = shortList(guests.map(guestNameOrId), MAX_NAMES)
   const vmids = guests.filter(({type}) => type === 'qemu').map(({vmid}) => String(vmid))
   const retry = homelab`proxmox vm agent fsinfo ${vmids.length > MAX_NAMES ? ['--all'] : vmids}`
   return [

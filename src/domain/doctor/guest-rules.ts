@@ -1,6 +1,6 @@
 import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
-import {guestLabel, topicOf, guestArgumentFor, type Guest} from '../guest.js'
+import {guestLabel, commandTopic, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
 import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
@@ -234,7 +234,7 @@ export function unusedDiskFindings(
       part: key,
       message: `unused disk ${key}`,
       evidence: `${volume}${size === undefined ? '' : `, ${formatSize(size)}`}`,
-      fix: homelab`proxmox ${topicOf(guest.type)} disk remove ${name} ${key}`,
+      fix: homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`,
     }
   })
 }

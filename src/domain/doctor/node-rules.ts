@@ -1,7 +1,7 @@
 import {hasPrivilege, type Permissions} from '../access/permissions.js'
 import type {ClusterStatus} from '../cluster/resources.js'
 import {keepsQuorum, type QuorumDevice} from '../cluster/votes.js'
-import {nameOf, type Guest} from '../guest.js'
+import {guestNameOrId, type Guest} from '../guest.js'
 import {
   CLOCK_TOLERANCE_SECONDS,
   isDown,
@@ -43,7 +43,7 @@ export function nodeFindings(
     const own = guests
       .filter((guest) => guest.node === node)
       .sort((a, b) => a.vmid - b.vmid)
-      .map(nameOf)
+      .map(guestNameOrId)
     const evidence = own.length === 0 ? 'no guests on it' : `guests on it: ${own.join(', ')}`
     if (status === 'offline') {
       return [

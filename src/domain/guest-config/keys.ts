@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import type {FailureDetails} from '../failure-details.js'
 import {fail, failure, type Failure} from '../failure.js'
-import {topicOf, guestNoun, type GuestType} from '../guest.js'
+import {commandTopic, guestNoun, type GuestType} from '../guest.js'
 import {homelab, prose} from '../text/advice.js'
 import {closest} from '../text/suggest.js'
 
@@ -105,7 +105,7 @@ export function unknownKey(type: GuestType, key: string): Failure {
       ? `a ${noun}'s configuration has no key "${key}"`
       : `a ${noun}'s configuration has ${name}0 to ${name}${highest}, and no "${key}"`,
     {
-      hint: prose`${meant === undefined ? '' : `Did you mean ${meant}? `}See the keys that are set: ${homelab`proxmox ${topicOf(type)} config show NAME`}`,
+      hint: prose`${meant === undefined ? '' : `Did you mean ${meant}? `}See the keys that are set: ${homelab`proxmox ${commandTopic(type)} config show NAME`}`,
       details: {field: key, ...(meant !== undefined && ({suggestion: meant} satisfies FailureDetails))},
     },
   )

@@ -214,7 +214,10 @@ export function parseSelector(texts: readonly string[], {allowsEmptyPattern = fa
 /**
  * Like `parseSelector`, but every guest matches if there is no selector. Fails with `usage` for an invalid selector.
  */
-export function selectorOf(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
+export function combineSelectors(
+  texts: readonly string[],
+  {allowsEmptyPattern = false} = {},
+): Result<Selector, Failure> {
   return texts.length === 0 ? ok(() => true) : parseSelector(texts, {allowsEmptyPattern})
 }
 

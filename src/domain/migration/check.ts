@@ -32,7 +32,7 @@ export function planObstacles(
     if (guests.length === 0) return []
 
     const names = guests.map((guest) => guestLabel(guest)).join(', ')
-    const node = board.numberOf(move.to)
+    const node = board.nodeIndex(move.to)
     if (node < 0) return [`${names}: node ${move.to} not found`]
 
     const unit = board.unit(guests)

@@ -81,7 +81,7 @@ export function planReturn(
 
     const stays = group.filter((member) => !guests.includes(member))
     const unit = board.unit(guests, stays)
-    const node = board.numberOf(home)
+    const node = board.nodeIndex(home)
     const anchor = board.anchor(unit) ?? (node < 0 ? `node ${home} no longer exists` : unit.out[node])
     if (anchor === undefined) {
       arrivals.push({unit, node})
@@ -114,7 +114,7 @@ export function planReturn(
 
     const node = board.whereIs(guest.vmid) ?? guest.node
     const memoryBytes = guest.memoryBytes ?? 0
-    board.take(board.numberOf(node), startMemory(guest.type, memoryBytes))
+    board.take(board.nodeIndex(node), startMemory(guest.type, memoryBytes))
     starts.push({...guestRef(guest), node, memoryBytes})
   }
 

@@ -40,7 +40,7 @@ export function sequenceMoves(
   const steps = order.map((arrival): SequenceStep => {
     const {node, unit} = arrival
     const after = [...(departed[node] ?? [])].sort((a, b) => a - b)
-    for (const {vmid} of unit.guests) departed[board.numberOf(board.whereIs(vmid) ?? '')]?.push(vmid)
+    for (const {vmid} of unit.guests) departed[board.nodeIndex(board.whereIs(vmid) ?? '')]?.push(vmid)
 
     board.arrive(unit, node)
     peak[node] = Math.max(peak[node] ?? 0, board.load(node))
@@ -68,7 +68,7 @@ function orderOf(board: ClusterCapacity, arrivals: readonly Arrival[], budget: n
   for (const back of undo.reverse()) back()
 
   const left = new Set(
-    arrivals.flatMap(({unit}) => unit.guests.map(({vmid}) => board.numberOf(board.whereIs(vmid) ?? ''))),
+    arrivals.flatMap(({unit}) => unit.guests.map(({vmid}) => board.nodeIndex(board.whereIs(vmid) ?? ''))),
   )
   const hopeful = arrivals.some((arrival) => !order.includes(arrival) && left.has(arrival.node))
   const other = hopeful ? longestOrder(board, arrivals, budget) : []

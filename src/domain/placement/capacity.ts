@@ -51,7 +51,7 @@ export class ClusterCapacity {
     const nodes = [...facts.nodes].sort((a, b) => naturalOrder(a.node, b.node))
     this.nodes = nodes.map(({node}) => node)
     this.#number = new Map(this.nodes.map((node, number) => [node, number]))
-    this.#where = new Map(facts.guests.map(({node, vmid}) => [vmid, this.numberOf(node)]))
+    this.#where = new Map(facts.guests.map(({node, vmid}) => [vmid, this.nodeIndex(node)]))
     this.#load = nodes.map(({memoryUsedBytes = 0}) => memoryUsedBytes)
     this.#ceiling = nodes.map(({memoryBytes, memoryUsedBytes}) =>
       memoryBytes === undefined || memoryUsedBytes === undefined ? undefined : memoryBytes * policy.memoryCeiling,
@@ -80,7 +80,7 @@ export class ClusterCapacity {
     return this.index.facts.guests
   }
 
-  numberOf(node: string): number {
+  nodeIndex(node: string): number {
     return this.#number.get(node) ?? -1
   }
 

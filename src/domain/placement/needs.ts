@@ -1,5 +1,5 @@
 import type {DiskSpec} from '../device/disk-spec.js'
-import {readDisk, storageOf} from '../device/disks.js'
+import {readDisk, parseStorageId} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestType} from '../guest.js'
 import {parsePropertyString} from '../text/property-string.js'
@@ -128,7 +128,7 @@ export function namedNeeds(
 ): StorageNeed[] {
   return disks.flatMap(({source, storage = fallback}): StorageNeed[] => {
     if (source.kind === 'volume') {
-      const holder = storageOf(source.volume)
+      const holder = parseStorageId(source.volume)
       return holder === undefined ? [] : [{storage: holder, content: /:iso\//.test(source.volume) ? 'iso' : content}]
     }
 

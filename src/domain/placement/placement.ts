@@ -3,7 +3,7 @@ import {defined} from '../defined.js'
 import {defaultDiskFormat} from '../device/disk-format.js'
 import type {Guest, GuestType} from '../guest.js'
 import {freeVmid, type VmidSpan} from '../guest/vmid.js'
-import {holdsDisksOf} from '../storage/storage.js'
+import {canHoldDisks} from '../storage/storage.js'
 import {ClusterCapacity} from './capacity.js'
 import type {PlacementGuest} from './facts.js'
 import {NO_HA_RULES} from './ha-rules.js'
@@ -101,7 +101,7 @@ function sourceFor(node: string, requirements: CloneRequirements, resources: Clu
   const shared = (on: string) =>
     new Set(
       resources.storages
-        .filter((s) => s.node === on && s.shared && s.available && holdsDisksOf(s, type))
+        .filter((s) => s.node === on && s.shared && s.available && canHoldDisks(s, type))
         .map((s) => s.storage),
     )
   const here = shared(node)
@@ -133,7 +133,7 @@ function evaluateCloneNode(
   const target = resources.storages.find((s) => s.node === node && s.storage === storage)
   if (target === undefined) return `storage ${storage} not available`
   if (!target.available) return `storage ${storage} not active`
-  if (!holdsDisksOf(target, cloneType(requirements))) {
+  if (!canHoldDisks(target, cloneType(requirements))) {
     return `storage ${storage} does not allow ${cloneType(requirements) === 'qemu' ? 'disk images' : 'container disks'}`
   }
 

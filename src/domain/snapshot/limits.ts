@@ -1,6 +1,6 @@
-import {disksOf, type GuestDisk} from '../device/disks.js'
+import {listGuestDisks, type GuestDisk} from '../device/disks.js'
 import {failure, type Failure} from '../failure.js'
-import {topicOf, guestLabel, type Guest, type GuestType} from '../guest.js'
+import {commandTopic, guestLabel, type Guest, type GuestType} from '../guest.js'
 import {lockMeaning} from '../task/locks.js'
 import {homelab, prose, type Advice} from '../text/advice.js'
 import {listAncestors, type Snapshot, type SnapshotSet} from './snapshot.js'
@@ -23,7 +23,7 @@ export function disksInSnapshot(type: GuestType, config: Readonly<Record<string,
   const texts = Object.fromEntries(
     Object.entries(config).filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
   )
-  return disksOf(type, {now: texts, next: texts}).filter(({kind}) => kind !== 'cdrom' && kind !== 'unused')
+  return listGuestDisks(type, {now: texts, next: texts}).filter(({kind}) => kind !== 'cdrom' && kind !== 'unused')
 }
 
 /** Why the snapshots of a guest cannot be changed now, because it is locked. */
@@ -41,13 +41,13 @@ export function lockObstacle(
 }
 
 export function unlockCommand({type, vmid}: Pick<Guest, 'type' | 'vmid'>): Advice {
-  return homelab`proxmox ${topicOf(type)} unlock ${vmid}`
+  return homelab`proxmox ${commandTopic(type)} unlock ${vmid}`
 }
 
 export function templateObstacle(guest: Guest, config: Readonly<Record<string, unknown>>): Failure | undefined {
   if (!guest.template && String(config['template'] ?? '0') !== '1') return undefined
   return failure('refused', `${guestLabel(guest)} is a template, and templates have no snapshots`, {
-    hint: prose`Clone it first: ${homelab`proxmox ${topicOf(guest.type)} clone ${guest.vmid} NAME`}`,
+    hint: prose`Clone it first: ${homelab`proxmox ${commandTopic(guest.type)} clone ${guest.vmid} NAME`}`,
     details: {reason: 'is-template', vmid: guest.vmid, node: guest.node},
   })
 }
@@ -59,7 +59,7 @@ export function noSnapshots(
   rules: ReadonlyMap<string, StorageRule>,
 ): Failure {
   const {unfit, why} = unfitDisks(guest, config, rules)
-  const tool = topicOf(guest.type)
+  const tool = commandTopic(guest.type)
   const bind = disksInSnapshot(guest.type, config).find(({kind}) => kind === 'bind')
   const hint =
     bind === undefined

@@ -4,7 +4,7 @@ import {guestNoun, type GuestType} from '../guest.js'
 import {homelab, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {didYouMean} from '../text/suggest.js'
-import {holdsDisksOf, type NodeStorage} from './storage.js'
+import {canHoldDisks, type NodeStorage} from './storage.js'
 
 /** A storage that was chosen for the user. */
 export interface StorageChoice {
@@ -35,7 +35,7 @@ export function defaultStorage(
   storages: readonly NodeStorage[],
 ): Result<StorageChoice, Failure> {
   const ranked = storages
-    .filter((entry) => entry.node === node && entry.available && holdsDisksOf(entry, type))
+    .filter((entry) => entry.node === node && entry.available && canHoldDisks(entry, type))
     .toSorted((a, b) => diskRank(a) - diskRank(b) || freeBytes(b) - freeBytes(a) || naturalOrder(a.storage, b.storage))
   const [best] = ranked
   if (best !== undefined) return ok(choiceAmong(best, ranked, '--storage'))

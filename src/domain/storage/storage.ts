@@ -19,6 +19,6 @@ export function holdsFiles(storage: NodeStorage, content: string): boolean {
   return storage.content.includes(content) && storage.type !== 'esxi'
 }
 
-export function holdsDisksOf(storage: NodeStorage, type: 'lxc' | 'qemu'): boolean {
+export function canHoldDisks(storage: NodeStorage, type: 'lxc' | 'qemu'): boolean {
   return allowsContent(storage.content, type === 'qemu' ? 'images' : 'rootdir')
 }

@@ -1,6 +1,6 @@
 import {dictionary} from '../dictionary.js'
 import type {FailureDetails} from '../failure-details.js'
-import {topicOf, type GuestType} from '../guest.js'
+import {commandTopic, type GuestType} from '../guest.js'
 import {homelab, type Advice, type Prose} from '../text/advice.js'
 import {lockMeaning} from './locks.js'
 
@@ -156,7 +156,7 @@ export function explainedReasons(): string[] {
 }
 
 function guestCommand({guest}: CauseFacts, command: (noun: string, vmid: number) => Advice): Advice | undefined {
-  return guest?.type === undefined ? undefined : command(topicOf(guest.type), guest.vmid)
+  return guest?.type === undefined ? undefined : command(commandTopic(guest.type), guest.vmid)
 }
 
 function text(value: unknown): string {

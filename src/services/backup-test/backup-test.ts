@@ -4,7 +4,7 @@ import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {nameOf, topicOf, type Guest, type GuestRef} from '../../domain/guest.js'
+import {guestNameOrId, commandTopic, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestChoice} from '../../domain/guest/choose.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
@@ -167,7 +167,7 @@ export class BackupTestService extends Service {
     const earlier = currentTest(this.options.earlierTests?.filter((test) => test.vmid === guest.vmid) ?? [])
     const planned = await this.#testGuests.plan({
       run: this.#run,
-      name: nameOf(guest),
+      name: guestNameOrId(guest),
       volume,
       places: shared ? {} : {node: backup.value.node},
       // A live restore could miss the damage that a verification or an earlier test has found.
@@ -319,10 +319,11 @@ export class BackupTestService extends Service {
       .service(TestCleanupService)
       .remove(claim, waitOptions)
       .andTee(() => this.options.claims.remove(claim))
-      .orTee(({hint = prose`To delete it now: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --force`}`, message}) =>
-        waitOptions.onWarning?.(
-          prose`cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
-        ),
+      .orTee(
+        ({hint = prose`To delete it now: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --force`}`, message}) =>
+          waitOptions.onWarning?.(
+            prose`cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
+          ),
       )
   }
 

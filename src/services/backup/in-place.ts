@@ -5,7 +5,7 @@ import {volumesToDelete, type DeletedVolume} from '../../domain/device/deletion.
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {PreparedRestore} from './restore-request.js'
@@ -34,14 +34,14 @@ export function refusalInPlace(
 
   if (config['protection'] === 1 || config['protection'] === '1') {
     return failure('protected', `${label} is protected`, {
-      hint: prose`Remove the protection first: ${homelab`proxmox ${topicOf(target.type)} config set ${target.vmid} protection=no`}`,
+      hint: prose`Remove the protection first: ${homelab`proxmox ${commandTopic(target.type)} config set ${target.vmid} protection=no`}`,
       details: {...details, reason: 'guest-protected'},
     })
   }
 
   if (config['lock'] !== undefined) {
     return failure('locked', `${label} is locked (${String(config['lock'])})`, {
-      hint: prose`Wait for the operation to end, or remove the lock: ${homelab`proxmox ${topicOf(target.type)} unlock ${target.vmid}`}`,
+      hint: prose`Wait for the operation to end, or remove the lock: ${homelab`proxmox ${commandTopic(target.type)} unlock ${target.vmid}`}`,
       details: {...details, reason: 'guest-locked', lock: config['lock']},
     })
   }

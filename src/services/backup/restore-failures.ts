@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestLabel, guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, guestNoun, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import {isUnreadableBackup} from '../../domain/restore-test/blame.js'
 import {RESTORE_FAILED} from '../../domain/restore-test/recorded.js'
 import {reasonOf} from '../../domain/restore-test/rules.js'
@@ -46,7 +46,7 @@ export async function withLeftovers(
     at === undefined
       ? [
           !wasKilled(failed) && 'Nothing was left behind',
-          prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`}`,
+          prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`}`,
         ]
       : [`The ${noun} ${vmid} was deleted`, `The ${noun} ${vmid} is stopped, and may be incomplete`]
   const state = gone ? ifGone : ifLeft
@@ -62,7 +62,7 @@ export function withStartHint(failed: Failure, {type, vmid}: Pick<Guest, 'type' 
   if (isUnwatched(failed) || hasFilledPool(failed)) return failed
 
   const noun = guestNoun(type)
-  const start = homelab`proxmox ${topicOf(type)} start ${vmid}`
+  const start = homelab`proxmox ${commandTopic(type)} start ${vmid}`
   const hint =
     failed.upid !== undefined && isTaskStillRunning(failed)
       ? prose`The task is still running, and the ${noun} is stopped. To start it afterwards: ${inSequence(homelab`proxmox task wait ${failed.upid}`, start)}`

@@ -1,7 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {amountText, dataNeed, formattingBytes, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {POOL_RISK, stopReserve} from '../../domain/storage/pool-watch.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -255,7 +255,7 @@ export class RestoreSpaceCheck extends Service {
   }
 
   #replacedOn({storage}: Pool): DeletedVolume[] {
-    return this.replaced.filter(({volume}) => storageOf(volume) === storage)
+    return this.replaced.filter(({volume}) => parseStorageId(volume) === storage)
   }
 }
 

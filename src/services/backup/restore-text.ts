@@ -1,6 +1,6 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
-import {nameOf, topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {guestNameOrId, commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {INIT_KEYS} from '../../domain/raw-lxc-keys.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../domain/time/format.js'
@@ -45,7 +45,7 @@ export function restoreQuestion({
 }: Partial<PreparedRestore>): {question: string; name?: string} | undefined {
   if (target !== undefined) {
     const risk = space?.mayFill === true ? 'The storage may fill up. ' : ''
-    return {question: `${risk}Overwrite ${guestLabel(target)}?`, name: nameOf(target)}
+    return {question: `${risk}Overwrite ${guestLabel(target)}?`, name: guestNameOrId(target)}
   }
 
   if (!backup?.uploaded) return undefined
@@ -109,5 +109,5 @@ function undoCommand(volume: string, status: string): Prose {
 }
 
 function nicCommand({type, vmid}: RestoreFacts, key: string): Prose {
-  return homelab`proxmox ${topicOf(type)} nic set ${vmid} ${key} --link-up`
+  return homelab`proxmox ${commandTopic(type)} nic set ${vmid} ${key} --link-up`
 }

@@ -5,7 +5,7 @@ import type {LeftOutMount, RestoreKind, RestorePlan} from '../../domain/backup/r
 import {defined} from '../../domain/defined.js'
 import {fail, failure, hasTaskEnded, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {topicOf, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -182,7 +182,7 @@ export class BackupRestoreService extends Service {
     const {power} = this
     const {backup, request, running} = prepared
     waitOptions.onCritical?.(
-      prose`${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: ${homelab`proxmox task list --guest ${target.vmid}`}. To start the guest afterwards: ${homelab`proxmox ${topicOf(target.type)} start ${target.vmid}`}`,
+      prose`${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: ${homelab`proxmox task list --guest ${target.vmid}`}. To start the guest afterwards: ${homelab`proxmox ${commandTopic(target.type)} start ${target.vmid}`}`,
     )
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})
@@ -367,7 +367,7 @@ export class BackupRestoreService extends Service {
         'unexpected',
         `${guestLabel(guest)} was restored, but its configuration is not as expected: ${wrong.join('; ')}`,
         {
-          hint: prose`The guest was not started. To check it: ${homelab`proxmox ${topicOf(type)} config show ${vmid}`}`,
+          hint: prose`The guest was not started. To check it: ${homelab`proxmox ${commandTopic(type)} config show ${vmid}`}`,
           upid: task.upid,
           details: {reason: 'not-as-planned', vmid, node, wrong},
         },

@@ -3,7 +3,7 @@ import {excludedDisks, type ExcludedDisk} from '../../domain/backup/coverage.js'
 import {NAMED} from '../../domain/cluster/stalled.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
-import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {commandTopic, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {canHoldLock} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
@@ -284,7 +284,7 @@ function guestLocked(guest: Guest, lock: string, heldBy: string | undefined): Fa
       ? 'If no backup is running on its node, the lock was left by an interrupted backup'
       : prose`Another operation (${lock}) is running, or was interrupted. To list tasks: ${homelab`proxmox task list --guest ${guest.vmid}`}`
   return failure('locked', `${guestLabel(guest)} is locked (${lock}) and cannot be backed up`, {
-    hint: prose`${over}. To remove the lock: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`}`,
+    hint: prose`${over}. To remove the lock: ${homelab`proxmox ${commandTopic(guest.type)} unlock ${guest.vmid}`}`,
     details: {
       reason: 'guest-locked',
       lock,

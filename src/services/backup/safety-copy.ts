@@ -6,7 +6,7 @@ import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {nameOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestNameOrId, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {hasRecentFullTest} from '../../domain/restore-test/recorded.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -114,7 +114,7 @@ export class SafetyCopies extends Service {
     waitOptions: WaitOptions,
     storage = restored.storage,
   ): Promise<Result<BackupMade | undefined, Failure>> {
-    const notes = safetyCopyNotes(nameOf(target), restored.volume)
+    const notes = safetyCopyNotes(guestNameOrId(target), restored.volume)
     const request = {mode: 'stop', compress: 'zstd', storage, protected: true, remove: false} as const
     const made = await this.runs.run(target, {...request, 'notes-template': notes}, waitOptions)
     if (made.isErr()) {

@@ -135,11 +135,11 @@ export class BackupSubmission extends Service {
     return listed
       .unwrapOr([])
       .filter(({upid}) => isNew(upid, known))
-      .sort((a, b) => startOf(a.upid) - startOf(b.upid) || naturalOrder(a.upid, b.upid))
+      .sort((a, b) => startTimeMs(a.upid) - startTimeMs(b.upid) || naturalOrder(a.upid, b.upid))
   }
 }
 
-function startOf(upid: string): number {
+function startTimeMs(upid: string): number {
   return parseUpid(upid)?.startTime.getTime() ?? 0
 }
 
@@ -148,6 +148,6 @@ function startOf(upid: string): number {
  * new.
  */
 function isNew(upid: string, known: ReadonlySet<string>): boolean {
-  const isOld = known.size > 0 && startOf(upid) < Math.min(...[...known].map((knownUpid) => startOf(knownUpid)))
+  const isOld = known.size > 0 && startTimeMs(upid) < Math.min(...[...known].map((knownUpid) => startTimeMs(knownUpid)))
   return !known.has(upid) && !isOld
 }

@@ -3,7 +3,7 @@ import type {QuorumDevice} from '../../domain/cluster/votes.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
-import {selectorOf} from '../../domain/guest/choose.js'
+import {combineSelectors} from '../../domain/guest/choose.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -41,7 +41,7 @@ export class ClusterService extends Service {
 
   /** Templates of VMs and containers. */
   listTemplates(selectors: readonly string[] = []): ResultAsync<Guest[], Failure> {
-    return selectorOf(selectors, {allowsEmptyPattern: true}).asyncAndThen((matches) =>
+    return combineSelectors(selectors, {allowsEmptyPattern: true}).asyncAndThen((matches) =>
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({})).map(({guests}) =>
         guests.filter((guest) => guest.template && matches(guest)).sort(byVmid),
       ),

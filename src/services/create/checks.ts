@@ -6,7 +6,7 @@ import {numberedNames} from '../../domain/create/names.js'
 import {ownerOf} from '../../domain/device/deletion.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {guestNoun, topicOf} from '../../domain/guest.js'
+import {guestNoun, commandTopic} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {checkConditions} from '../../domain/guest/wait-condition.js'
@@ -205,7 +205,7 @@ export function checkNoWait(guest: PlacedGuest, {detach}: ApplyOptions): Result<
   const steps = [...guest.before, ...laterSteps(guest)]
   if (detach !== true || steps.length === 0) return ok(undefined)
   return fail('usage', `--no-wait cannot be combined with further steps: ${steps.join(', ')}`, {
-    hint: `Omit --no-wait, or run these steps later with the "proxmox ${topicOf(guest.type)}" commands`,
+    hint: `Omit --no-wait, or run these steps later with the "proxmox ${commandTopic(guest.type)}" commands`,
   })
 }
 

@@ -6,7 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {importTargets} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import {userDataWarnings} from '../../domain/guest-config/user-data-warnings.js'
-import {topicOf, type GuestOnNode} from '../../domain/guest.js'
+import {commandTopic, type GuestOnNode} from '../../domain/guest.js'
 import {freeVmid} from '../../domain/guest/vmid.js'
 import {withPlanned} from '../../domain/placement/planned-guest.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
@@ -349,7 +349,7 @@ function withFinishHint(failed: Failure, guest: PlacedGuest): Failure {
   const wait = homelab`proxmox task wait ${failed.upid}`
   const hint =
     request.start && steps.length === 1
-      ? prose`To finish it: ${inSequence(wait, homelab`proxmox ${topicOf(type)} start ${vmid}`)}`
+      ? prose`To finish it: ${inSequence(wait, homelab`proxmox ${commandTopic(type)} start ${vmid}`)}`
       : prose`Finish the remaining steps yourself (${steps.join('; ')}) after the task: ${wait}`
   return {...failed, message, hint}
 }
@@ -375,7 +375,7 @@ function removingOnFailure<T>(
   }
 
   const leave = options.onCritical?.(
-    prose`${name} may be left on ${node}. See: ${homelab`proxmox ${topicOf(type)} list`}`,
+    prose`${name} may be left on ${node}. See: ${homelab`proxmox ${commandTopic(type)} list`}`,
   )
 
   const remove = async (cause: Failure): Promise<Failure> => {

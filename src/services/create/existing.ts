@@ -12,7 +12,7 @@ import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {findGuestsByName, guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {findGuestsByName, guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {checkNotNameless} from '../../domain/guest/nameless.js'
 import {pollDelay} from '../../domain/task/task.js'
@@ -244,7 +244,7 @@ export class ExistingGuests extends Service {
     const compared = compare(guest, config.value, settings)
     const warnings = [...finished.value.warnings.map((text) => prose`${name}: ${text}`), ...(compared.warnings ?? [])]
     if (finish.isRunning === true && steps.some(({step}) => step === 'configure')) {
-      const reboot = homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`
+      const reboot = homelab`proxmox ${commandTopic(guest.type)} reboot ${guest.vmid}`
       warnings.push(prose`${label} was already running, so some settings may need a restart: ${reboot}`)
     }
 
@@ -322,7 +322,7 @@ export class ExistingGuests extends Service {
     return this.guests.current(guest).andThen(({lock, status}) => {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
 
-      const topic = topicOf(guest.type)
+      const topic = commandTopic(guest.type)
       return fail('locked', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: prose`Run the command again when the creation task has ended: ${homelab`proxmox task list --node ${guest.node}`}. If no task is running: ${homelab`proxmox ${topic} unlock ${guest.vmid}`}, then ${homelab`proxmox ${topic} delete ${guest.vmid}`}`,
         details: {vmid: guest.vmid, node: guest.node, lock},
@@ -362,7 +362,7 @@ function compare(
   if (differences.length === 0) return {}
 
   const list = differences.map((difference) => differenceText(difference)).join('; ')
-  const show = homelab`proxmox ${topicOf(guest.type)} show ${guest.vmid}`
+  const show = homelab`proxmox ${commandTopic(guest.type)} show ${guest.vmid}`
   return {differences, warnings: [prose`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}
 }
 

@@ -9,7 +9,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
-import {topicOf, guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -553,7 +553,7 @@ function mayBeOutdated({kind}: Failure): boolean {
 }
 
 function removal({type, vmid}: FreshGuest): Prose {
-  return homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`
+  return homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`
 }
 
 function failureDetails({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): FailureDetails {

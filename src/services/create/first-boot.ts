@@ -1,5 +1,5 @@
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {bootDisk, storageOf} from '../../domain/device/disks.js'
+import {bootDisk, parseStorageId} from '../../domain/device/disks.js'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -98,7 +98,7 @@ export function completeFirstBoot(
     // Another command may have watched the same boot, and occupied the serial console.
     if (end === 'unknown' && attachedSeed(current) === undefined) return recordedOutcome(vm, current)
 
-    const drive = `${storageOf(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
+    const drive = `${parseStorageId(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
     if (end === 'unknown' && boot.isTemplate) {
       return fail('not-supported', 'neither the guest agent nor the serial console shows whether the VM was cleaned', {
         hint: 'Close other consoles of the VM during the build. The login needs VM.Console, and an API token needs Proxmox VE 9',

@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, commandTopic, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
@@ -48,7 +48,7 @@ export class NameClaim extends Service {
       return {
         ...cause,
         message: `${cause.message}; the new guest is ${guestLabel(left)} on ${node}`,
-        hint: prose`To rename it: ${homelab`proxmox ${topicOf(type)} rename ${vmid} NAME`}`,
+        hint: prose`To rename it: ${homelab`proxmox ${commandTopic(type)} rename ${vmid} NAME`}`,
         details: {...cause.details, vmid, node, name: left.name},
       }
     }

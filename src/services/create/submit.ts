@@ -2,7 +2,7 @@ import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, hasTaskEnded, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
-import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import type {GuestRequirements} from '../../domain/placement/new-guest.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -266,7 +266,7 @@ function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: 
   // A restore reports its remains itself, and other tasks remove the guest if they fail.
   if (!hasFilledPool(failed) || leavesRemains || hasTaskEnded(failed)) return detailed
 
-  const remove = homelab`proxmox ${topicOf(writes.type)} delete ${vmid}`
+  const remove = homelab`proxmox ${commandTopic(writes.type)} delete ${vmid}`
   return {...detailed, hint: prose`${failed.hint}. Do not start ${name}. To delete it: ${remove}`}
 }
 

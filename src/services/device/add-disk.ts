@@ -4,7 +4,7 @@ import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {
   diskMountedAt,
-  disksOf,
+  listGuestDisks,
   diskWithVolume,
   freeDiskSlot,
   mountTaken,
@@ -14,7 +14,7 @@ import {
 import {readRequestedDisk, type RequestedDisk} from '../../domain/device/requested-disk.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {topicOf, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
+import {commandTopic, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
 import {defaultStorage} from '../../domain/storage/choose.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {StorageState, Volume} from '../../repositories/storage/node-storages.js'
@@ -99,7 +99,7 @@ export class DiskPlaceService extends Service {
   ): ResultAsync<PlannedChange, Failure> {
     if (desired.slot !== undefined && held.key !== desired.slot && held.key.replace(/\d+$/, '') !== desired.slot) {
       return failAsync('conflict', `${held.volume} is already attached to ${guestLabel(guest)} as ${held.key}`, {
-        hint: prose`Detach it first: ${homelab`proxmox ${topicOf(guest.type)} disk detach ${guest.name ?? guest.vmid} ${held.key}`}`,
+        hint: prose`Detach it first: ${homelab`proxmox ${commandTopic(guest.type)} disk detach ${guest.name ?? guest.vmid} ${held.key}`}`,
         details: {reason: 'attached-elsewhere', disk: held.key, volume: held.volume},
       })
     }
@@ -220,7 +220,7 @@ function diskToKeep(
   // An existing volume is identified by its ID, so another volume in its slot is a conflict.
   if (keepExisting !== true || spec.source.kind === 'volume') return ok(undefined)
 
-  const disks = disksOf(guest.type, settings).filter(({pending, unused}) => !unused && pending !== 'remove')
+  const disks = listGuestDisks(guest.type, settings).filter(({pending, unused}) => !unused && pending !== 'remove')
   if (guest.type === 'lxc') return ok(disks.find(({mountPath}) => mountPath === spec.options.get('mp')))
   if (slot === undefined || !/\d$/.test(slot)) {
     return fail('usage', '--if-not-exists needs --slot', {hint: 'Name the disk, e.g. --slot scsi1'})
@@ -255,7 +255,7 @@ function slotFor(
 
 /** An empty CD-ROM drive, which can take the ISO image without adding a drive. */
 function emptyDrive(settings: DeviceTarget['settings']): string | undefined {
-  return disksOf('qemu', settings).find(
+  return listGuestDisks('qemu', settings).find(
     ({kind, pending, volume}) => kind === 'cdrom' && volume === 'none' && pending === undefined,
   )?.key
 }
@@ -266,7 +266,7 @@ function withMedia(spec: DiskSpec, {content}: Volume): DiskSpec {
 }
 
 function usualStorage({guest, settings}: DeviceTarget): string | undefined {
-  return disksOf(guest.type, settings).find(({kind}) => kind === 'disk' || kind === 'rootfs')?.storage
+  return listGuestDisks(guest.type, settings).find(({kind}) => kind === 'disk' || kind === 'rootfs')?.storage
 }
 
 function checkAttachable({guest}: DeviceTarget, volume: Volume): Result<Volume, Failure> {
@@ -284,7 +284,7 @@ function checkAttachable({guest}: DeviceTarget, volume: Volume): Result<Volume, 
 
   if (vmid !== undefined && vmid !== guest.vmid) {
     return fail('refused', `${volume.volume} belongs to guest ${vmid}`, {
-      hint: prose`To reassign it: ${homelab`proxmox ${topicOf(guest.type)} disk reassign ${vmid} DISK ${guest.name ?? guest.vmid}`}; to copy it: disk import`,
+      hint: prose`To reassign it: ${homelab`proxmox ${commandTopic(guest.type)} disk reassign ${vmid} DISK ${guest.name ?? guest.vmid}`}; to copy it: disk import`,
       details: {reason: 'volume-of-other', volume: volume.volume, owner: vmid},
     })
   }

@@ -4,7 +4,14 @@ import {diskAt, type GuestDisk} from '../../domain/device/disks.js'
 import {nicAt, type GuestNic} from '../../domain/device/nics.js'
 import {fail, wasChangeMade, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestSettings} from '../../domain/guest-config/pending.js'
-import {topicOf, guestOnNode, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
+import {
+  commandTopic,
+  guestOnNode,
+  guestLabel,
+  type Guest,
+  type GuestType,
+  type GuestOnNode,
+} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -211,7 +218,7 @@ export function checkUnlocked(
 
   return protection && settings.now['protection'] === '1'
     ? fail('protected', `Cannot ${what}: ${guestLabel(guest)} is protected`, {
-        hint: prose`Remove the protection first: ${homelab`proxmox ${topicOf(guest.type)} config set ${guest.name ?? guest.vmid} protection=0`}`,
+        hint: prose`Remove the protection first: ${homelab`proxmox ${commandTopic(guest.type)} config set ${guest.name ?? guest.vmid} protection=0`}`,
         details: {reason: 'guest-protected'},
       })
     : ok(undefined)

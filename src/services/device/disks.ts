@@ -5,7 +5,7 @@ import {defaultDiskFormat} from '../../domain/device/disk-format.js'
 import {checkKind, newSize, NOT_MOVED, NOT_RESIZED, parseNewSize} from '../../domain/device/disk-rules.js'
 import {
   diskAt,
-  disksOf,
+  listGuestDisks,
   diskWithVolume,
   hasStalePendingSize,
   proxmoxSize,
@@ -15,7 +15,7 @@ import {
 } from '../../domain/device/disks.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
@@ -52,7 +52,7 @@ export class DiskService extends Service {
    */
   list(type: GuestType, nameOrId: string): ResultAsync<GuestDisk[], Failure> {
     return this.changes.open(type, nameOrId).andThen(({guest, settings}) => {
-      const disks = disksOf(type, settings)
+      const disks = listGuestDisks(type, settings)
       const unmeasured = disks.filter((disk) => disk.unused && disk.sizeBytes === undefined)
       const storages = [...new Set(compact(unmeasured.map(({storage}) => storage)))]
       return ResultAsync.combine(
@@ -196,7 +196,7 @@ export class DiskService extends Service {
 function refusePending(guest: Guest, what: string): ResultAsync<never, Failure> {
   const verb = guest.status === 'stopped' ? 'start' : 'reboot'
   return failAsync('refused', `Cannot ${what}: this disk of ${guestLabel(guest)} has a pending change`, {
-    hint: prose`Apply the change first: ${homelab`proxmox ${topicOf(guest.type)} ${verb} ${guest.vmid}`}`,
+    hint: prose`Apply the change first: ${homelab`proxmox ${commandTopic(guest.type)} ${verb} ${guest.vmid}`}`,
     details: {reason: 'change-pending'},
   })
 }
@@ -216,7 +216,7 @@ export class DiskGuards extends Service {
 
   /** Refuses a running guest. Reads its current status, because the list of guests can be ten seconds old. */
   stopped(guest: Guest, what: string): ResultAsync<void, Failure> {
-    const kind = topicOf(guest.type)
+    const kind = commandTopic(guest.type)
     return this.guests.status(guest).andThen((status) =>
       status === 'stopped'
         ? okAsync(undefined)

@@ -3,7 +3,7 @@ import {storedAddress} from '../../domain/entry/cidr.js'
 import type {Entry} from '../../domain/entry/kind.js'
 import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestRef, nameOf, type Guest} from '../../domain/guest.js'
+import {guestRef, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {homelab, type Prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {EntryService} from '../entry/entries.js'
@@ -105,7 +105,7 @@ export class OpenPortService extends Service {
 
   /** Disabled firewalls, from the guest to the cluster, with the changes that enable them. */
   private async gaps(guest: Guest): Promise<Result<{readonly gap: FirewallGap; readonly step: Step}[], Failure>> {
-    const name = nameOf(guest)
+    const name = guestNameOrId(guest)
     const command = guest.type === 'lxc' ? 'lxc' : 'vm'
     const nics = await this.nics.list(guest)
     if (nics.isErr()) return err(nics.error)

@@ -3,7 +3,7 @@ import {checkKind, NOT_SET} from '../../domain/device/disk-rules.js'
 import {withDiskOptions} from '../../domain/device/disk-spec.js'
 import {diskMountedAt, mountTaken, readDisk, requireDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel, topicOf} from '../../domain/guest.js'
+import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {checkUnlocked, type DeviceTarget, type PlannedChange} from './change.js'
 
@@ -23,7 +23,7 @@ export function planDiskOptions(
     yield* checkKind(guest, disk, `set ${key}`, NOT_SET)
     if (disk.pending === 'remove') {
       return fail('conflict', `${key} of ${guestLabel(guest)} will be detached at the next restart`, {
-        hint: prose`To keep it: ${homelab`proxmox ${topicOf(guest.type)} set ${guest.vmid} --revert ${key}`}`,
+        hint: prose`To keep it: ${homelab`proxmox ${commandTopic(guest.type)} set ${guest.vmid} --revert ${key}`}`,
       })
     }
 

@@ -22,7 +22,7 @@ import {replicationFindings} from '../../domain/doctor/replication-rules.js'
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
 import {tokenFindings} from '../../domain/doctor/token-rules.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {nameOf} from '../../domain/guest.js'
+import {guestNameOrId} from '../../domain/guest.js'
 import {isEnterprise} from '../../domain/node/package-sources.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
 import {readHaResources} from '../../domain/placement/ha-rules.js'
@@ -95,7 +95,7 @@ export const CHECKS = {
               const unlock = facts.pve.service(UnlockService)
               return unlock.plan(guest).map(({preview}) => ({...preview, guest}))
             },
-            nameOf,
+            guestNameOrId,
           )
           .map((plans) =>
             evaluateResults('locks', plans, (locks) =>
@@ -195,7 +195,7 @@ export const CHECKS = {
   snapshots: (facts) =>
     ResultAsync.combine([facts.guests(), facts.resources()] as const).andThen(([guests, {guests: all}]) =>
       facts
-        .ofEach(guests, (guest) => facts.pve.service(SnapshotService).of(guest), nameOf)
+        .ofEach(guests, (guest) => facts.pve.service(SnapshotService).of(guest), guestNameOrId)
         .map((found) =>
           evaluateResults('snapshots', found, (sets) => snapshotFindings(sets, all, facts.pve.serverClock.now())),
         ),
@@ -263,7 +263,11 @@ function haDisks(facts: Facts, {services}: HaStatus, resources: ClusterResources
   return ResultAsync.combine([facts.guests(), facts.within(stranding.facts(resources), SEVERAL_REQUESTS)] as const)
     .andThen(([guests, placement]) => {
       const managed = guests.filter(({vmid}) => vmids.has(vmid))
-      return facts.ofEach(managed, (guest) => stranding.riskOf(guest, placement).map((risk) => ({guest, risk})), nameOf)
+      return facts.ofEach(
+        managed,
+        (guest) => stranding.riskOf(guest, placement).map((risk) => ({guest, risk})),
+        guestNameOrId,
+      )
     })
     .map((results) => evaluateResults('ha', results, (risks) => strandingFindings(risks, resources.guests)))
     .orElse((failed) => ok([notChecked('ha', failed, 'the disks of HA guests')]))

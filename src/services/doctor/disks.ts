@@ -5,7 +5,7 @@ import {diskFindings, orphanedDisks, unusedDiskFindings, unusedDisks} from '../.
 import {seesGuests, seesVolumes} from '../../domain/doctor/node-rules.js'
 import {unavailableStorages} from '../../domain/doctor/storage-rules.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {nameOf} from '../../domain/guest.js'
+import {guestNameOrId} from '../../domain/guest.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {Inventory} from '../lookup/inventory.js'
@@ -26,7 +26,7 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
     const detached = yield* facts.ofEach(
       yield* facts.guests(),
       (guest) => repository.config(guest).map((config) => unusedDisks(guest, config)),
-      nameOf,
+      guestNameOrId,
     )
     // Disks that look orphaned may belong to guests that the login cannot see.
     const unlisted = orphanedDisks(storages, guests)
@@ -67,7 +67,12 @@ function allReferences(facts: Facts, hasHiddenGuests: boolean): ResultAsync<Volu
     }
 
     const volumeUse = facts.pve.service(VolumeUseService)
-    const references = yield* facts.ofEach(guests, (guest) => volumeUse.references(guest), nameOf, SEVERAL_REQUESTS)
+    const references = yield* facts.ofEach(
+      guests,
+      (guest) => volumeUse.references(guest),
+      guestNameOrId,
+      SEVERAL_REQUESTS,
+    )
     const failed = references.find((result) => !result.ok)
     return failed === undefined ? ok(valuesOf(references).flat()) : err(failed.error)
   })

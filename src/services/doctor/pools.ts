@@ -6,7 +6,7 @@ import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domai
 import {trimAdvice, trimmableDisks} from '../../domain/doctor/trim-advice.js'
 import {explains, fullPoolFinding, zfsErrorFindings} from '../../domain/doctor/zfs-rules.js'
 import type {Failure} from '../../domain/failure.js'
-import {nameOf} from '../../domain/guest.js'
+import {guestNameOrId} from '../../domain/guest.js'
 import {sentences} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
@@ -70,7 +70,7 @@ function fullThinPool(facts: Facts, pool: StorageOnNode): ResultAsync<Diagnosis[
     const disks = yield* facts.ofEach(
       guests.filter(({node, template}) => node === pool.node && !template),
       (guest) => repository.config(guest).map((config) => trimmableDisks(guest, config, pool.storage)),
-      nameOf,
+      guestNameOrId,
     )
     const advice = trimAdvice(valuesOf(disks).flat(), guests)
     return ok([{...finding, evidence: sentences(finding.evidence, ...advice)}])

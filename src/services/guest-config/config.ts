@@ -30,7 +30,7 @@ import {
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
 import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
-import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {MASK} from '../../domain/text/mask.js'
@@ -465,7 +465,7 @@ export class ConfigService extends Service {
     const {guest, values} = reading
     const now = await this.read(guest)
     const meanwhile = now.isOk() ? configDifferences(values, now.value.values) : []
-    const noun = topicOf(guest.type)
+    const noun = commandTopic(guest.type)
     const what =
       meanwhile.length === 0
         ? 'its snapshots changed, or a change was reverted'

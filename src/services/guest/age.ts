@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {createdAt} from '../../domain/guest-config/origin.js'
 import type {Guest} from '../../domain/guest.js'
-import {selectorOf} from '../../domain/guest/choose.js'
+import {combineSelectors} from '../../domain/guest/choose.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 
@@ -37,7 +37,7 @@ export class AgeService extends Service {
       async (guest) => ok({guest, config: (await this.guests.config(guest)).unwrapOr(undefined)}),
       {parallel: PARALLEL, failFast: false},
     )
-    return selectorOf(selectors).map((matches) => {
+    return combineSelectors(selectors).map((matches) => {
       const old: Guest[] = []
       const unknown: Guest[] = []
       for (const result of read) {

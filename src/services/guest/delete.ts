@@ -11,7 +11,7 @@ import {
   type DeletedVolume,
 } from '../../domain/device/deletion.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -212,7 +212,7 @@ export class DeleteService extends Service {
     const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
     if (name === undefined || now === undefined || now === name) return undefined
     return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
-      hint: prose`To delete it anyway: ${homelab`proxmox ${topicOf(type)} delete ${vmid}`}`,
+      hint: prose`To delete it anyway: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`,
       details: {reason: 'other-guest', vmid, node: guest.node},
     })
   }

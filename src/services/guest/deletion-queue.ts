@@ -1,7 +1,7 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
@@ -27,7 +27,7 @@ export class DeletionQueue extends Service {
     options: ApplyOptions,
     remove: () => PromiseLike<Result<T, Failure>>,
   ): Promise<Result<T, Failure>> {
-    const storages = new Set(compact(volumes.map(({volume}) => storageOf(volume))))
+    const storages = new Set(compact(volumes.map(({volume}) => parseStorageId(volume))))
     const earlier = new Map([...this.#lastByStorage].filter(([storage]) => storages.has(storage)))
     const removed = Promise.resolve(this.waitFor(earlier, options)).then<Result<T, Failure>>((waited) =>
       waited.isErr() ? err(waited.error) : remove(),

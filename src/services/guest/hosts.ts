@@ -10,7 +10,7 @@ import {
   type ConfiguredNic,
   type GuestAddress,
 } from '../../domain/guest/address.js'
-import {selectorOf} from '../../domain/guest/choose.js'
+import {combineSelectors} from '../../domain/guest/choose.js'
 import {hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
@@ -79,7 +79,7 @@ export class HostService extends Service {
   }
 
   private async *find(request: HostRequest): AsyncGenerator<Err<never, Failure>, Result<HostList, Failure>> {
-    const matches = yield* selectorOf(request.selectors)
+    const matches = yield* combineSelectors(request.selectors)
     const resources = yield* this.cluster.current({})
     const guests = resources.guests.filter(({template}) => !template).sort(byVmid)
     const nodes = resources.nodes.map(({node}) => node)

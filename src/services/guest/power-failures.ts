@@ -1,5 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
 export function templateRefusal(verb: string, guest: Guest): Failure {
@@ -30,7 +30,7 @@ export function notRunning(verb: string, guest: Guest): Failure {
 }
 
 export function withStartFirstHint(failed: Failure, {name, type, vmid}: Guest): Failure {
-  return {...failed, hint: prose`Start it first: ${homelab`proxmox ${topicOf(type)} start ${name ?? vmid}`}`}
+  return {...failed, hint: prose`Start it first: ${homelab`proxmox ${commandTopic(type)} start ${name ?? vmid}`}`}
 }
 
 export function duringShutdown(verb: string, guest: Guest, failed: Failure, shutdown: string): Failure {

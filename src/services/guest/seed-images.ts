@@ -1,5 +1,5 @@
 import {okAsync, ResultAsync} from 'neverthrow'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
 import {attachedSeed, seedFileName} from '../../domain/guest-config/seed-volume.js'
@@ -42,7 +42,7 @@ export class SeedImages extends Service {
   /** Fails like the request or its task, with the command that deletes the image as the hint. */
   delete(node: string, volumes: readonly string[], options: WaitOptions): ResultAsync<unknown, Failure> {
     const deletions = volumes.map((volume) =>
-      retryIfLost(() => this.files.delete(node, storageOf(volume) ?? '', volume))
+      retryIfLost(() => this.files.delete(node, parseStorageId(volume) ?? '', volume))
         .andThen((upid) =>
           upid === undefined ? okAsync() : this.tasks.waitOk(upid, 'deletion of the seed image', options),
         )

@@ -1,10 +1,10 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {ownerOf} from '../../domain/device/deletion.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {referencesIn, refersTo, type VolumeReference} from '../../domain/device/volume-references.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestOnNode, topicOf, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {guestLabel, guestOnNode, commandTopic, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
@@ -104,14 +104,14 @@ export class VolumeUseService extends Service {
     disks: readonly {readonly volume: string}[],
     action: string,
   ): ResultAsync<string[], Failure> {
-    const volumes = disks.map(({volume}) => volume).filter((volume) => storageOf(volume) !== undefined)
+    const volumes = disks.map(({volume}) => volume).filter((volume) => parseStorageId(volume) !== undefined)
     if (volumes.length === 0) return okAsync([])
     return this.cluster
       .resources('vm')
       .map(async ({guests, nodes, storages}) => {
         // On a local storage, the same ID names a different volume on each node.
         const sharedVolumes = volumes.filter(
-          (volume) => storages.find(({storage}) => storage === storageOf(volume))?.shared !== false,
+          (volume) => storages.find(({storage}) => storage === parseStorageId(volume))?.shared !== false,
         )
         const volumesFor = ({node}: Guest) => (node === guest.node ? volumes : sharedVolumes)
         const others = guests.filter((other) => other.vmid !== guest.vmid && volumesFor(other).length > 0)
@@ -153,7 +153,7 @@ function inSnapshot(action: string, user: VolumeUser): Failure {
 
 function inUse(action: string, users: readonly VolumeUser[]): Failure {
   const disks = users.map((user) => `${user.key} of ${guestLabel(user)}`)
-  const commands = users.map(({key, type, vmid}) => homelab`proxmox ${topicOf(type)} disk detach ${vmid} ${key}`)
+  const commands = users.map(({key, type, vmid}) => homelab`proxmox ${commandTopic(type)} disk detach ${vmid} ${key}`)
   return failure('refused', `cannot ${action}: a volume is also attached as ${disks.join(', ')}`, {
     hint: prose`Move that disk to another storage, or detach it first: ${joinProse(commands, '; ')}`,
     details: {reason: 'in-use', usedBy: users},

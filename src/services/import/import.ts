@@ -1,7 +1,7 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {planDevices, type DeviceChoices} from '../../domain/import/devices.js'
@@ -113,7 +113,7 @@ function withImportHint(failed: Failure, {name, source, vm}: VmImportRequest): F
 }
 
 function devicesOf({devices}: CheckedImport, {parameters}: GuestPreview): ImportedDevices {
-  const storageAt = (slot: string): string => storageOf(String(parameters[slot])) ?? ''
+  const storageAt = (slot: string): string => parseStorageId(String(parameters[slot])) ?? ''
   const copies = devices.disks.map(({sizeBytes, slot, volume}) => ({
     slot,
     storage: storageAt(slot),

@@ -1,7 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {nameOf} from '../../domain/guest.js'
+import {guestNameOrId} from '../../domain/guest.js'
 import {guestsOfJob, optionText, type BackupJob, type JobOptions, type JobParameters} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 
@@ -52,7 +52,7 @@ export function jobWarnings(
     (nodeName) => !places.some((place) => place.node === nodeName),
   )
   for (const nodeName of missing) {
-    const names = saved.filter((guest) => guest.node === nodeName).map((guest) => nameOf(guest))
+    const names = saved.filter((guest) => guest.node === nodeName).map((guest) => guestNameOrId(guest))
     warnings.push(`storage ${job.storage} is not on node ${nodeName}: the job will fail there for ${names.join(', ')}`)
   }
 

@@ -1,7 +1,7 @@
 import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
 import {failure, fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {
-  topicOf,
+  commandTopic,
   byVmid,
   guestNoun,
   guestRef,
@@ -17,7 +17,7 @@ import {
   checkExcludedNodes,
   checkSingleSelection,
   parseSelector,
-  selectorOf,
+  combineSelectors,
   type GuestChoice,
   type Selector,
 } from '../../domain/guest/choose.js'
@@ -74,7 +74,7 @@ export class GuestService extends Service {
     selectors: readonly string[] = [],
     {allowsEmptyPattern = false} = {},
   ): ResultAsync<{readonly guests: Guest[]; readonly all: readonly Guest[]}, Failure> {
-    return selectorOf(selectors, {allowsEmptyPattern}).asyncAndThen((matches) =>
+    return combineSelectors(selectors, {allowsEmptyPattern}).asyncAndThen((matches) =>
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({}))
         .andThrough(({nodes}) => (allowsEmptyPattern ? ok() : checkExcludedNodes(selectors, nodes)))
         .map(({guests: all}) => ({
@@ -156,7 +156,7 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
 /** The `not-found` failure for selectors that match no guest. */
 export function noMatch(type: GuestType | undefined, selectors: readonly string[]): Failure {
   return failure('not-found', `no ${guestNoun(type)} matches ${selectors.join(',')}`, {
-    hint: prose`See: ${homelab`proxmox ${topicOf(type ?? 'qemu')} list`}`,
+    hint: prose`See: ${homelab`proxmox ${commandTopic(type ?? 'qemu')} list`}`,
     details: {selectors},
   })
 }
@@ -174,7 +174,7 @@ export function resolveGuest(
   const list =
     type === undefined
       ? prose`${homelab`proxmox vm list`}, ${homelab`proxmox lxc list`}`
-      : homelab`proxmox ${topicOf(type)} list`
+      : homelab`proxmox ${commandTopic(type)} list`
   const found = findGuestsByName(guests, nameOrId)
   const own = found.filter((guest) => matchesType(guest, type))
   const [guest, another] = own
@@ -189,7 +189,7 @@ export function resolveGuest(
   const [other] = found
   if (other !== undefined) {
     return fail('not-found', `"${nameOrId}" is a ${guestNoun(other.type)}, not a ${noun}`, {
-      hint: prose`See: ${homelab`proxmox ${topicOf(other.type)} show ${nameOrId}`}`,
+      hint: prose`See: ${homelab`proxmox ${commandTopic(other.type)} show ${nameOrId}`}`,
       details: {name: nameOrId, vmid: other.vmid, type: other.type},
     })
   }

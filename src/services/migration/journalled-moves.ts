@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {fail, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
+import {fail, failureExitCode, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest, type GuestRef} from '../../domain/guest.js'
 import {memoryObstacle} from '../../domain/migration/check.js'
 import {withState, type DrainStepState} from '../../domain/migration/journal.js'
@@ -144,7 +144,7 @@ export class JournalledMoves extends Service {
 
     const {failure: judged, node} = await this.watch.classifyFailure(moved.error, guest, guest.status === 'running')
     // If the guest is known to be unchanged, there is nothing to undo later.
-    const asBefore = exitCodeOf(judged) === EXIT_REFUSED && judged.kind !== 'no-quorum' && node === request.from
+    const asBefore = failureExitCode(judged) === EXIT_REFUSED && judged.kind !== 'no-quorum' && node === request.from
     if ((asBefore || wasForbidden(judged)) && !request.begun) {
       const undone = this.settings.keeper.change((journal) => withState(journal, request.vmid, request.undone))
       if (undone.isErr()) return err(undone.error)
@@ -167,7 +167,7 @@ export class JournalledMoves extends Service {
   }
 }
 
-const EXIT_REFUSED = exitCodeOf(failure('refused', ''))
+const EXIT_REFUSED = failureExitCode(failure('refused', ''))
 
 /** True if the login was not allowed to send the request. With a UPID, a task may have changed something. */
 function wasForbidden({kind, upid}: Failure): boolean {

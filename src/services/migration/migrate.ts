@@ -3,9 +3,9 @@ import {parseStorageMap, type StorageMap} from '../../domain/backup/restore-plan
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
-import {topicOf, guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
+import {commandTopic, guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {MoveMode} from '../../domain/migration/plan.js'
 import {
@@ -256,7 +256,7 @@ export class MigrateService extends Service {
       const moved: MovedGuest = {...guestChange(now, status, true), from: guest.node, manner: mode, task}
       return running && status === 'stopped'
         ? failAsync('task-failed', `${guestLabel(now)} is on ${now.node}, but not running`, {
-            hint: prose`To start it: ${homelab`proxmox ${topicOf(now.type)} start ${now.vmid}`}`,
+            hint: prose`To start it: ${homelab`proxmox ${commandTopic(now.type)} start ${now.vmid}`}`,
             upid: task.upid,
             details: {vmid: now.vmid, node: now.node, from: guest.node},
           })
@@ -310,7 +310,7 @@ export class MigrateService extends Service {
       }
 
       // A migration deletes the local volumes on the source node.
-      const local = volumesToDelete(guest, config).filter(({volume}) => !index.isShared(storageOf(volume) ?? ''))
+      const local = volumesToDelete(guest, config).filter(({volume}) => !index.isShared(parseStorageId(volume) ?? ''))
       const exclusive = await this.pve
         .service(VolumeUseService)
         .requireExclusive(guest, local, `migrate ${guestLabel(guest)}`)
@@ -351,7 +351,7 @@ export class MigrateService extends Service {
   #refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
     if (guest.lock !== undefined) {
       return failure('locked', `${guestLabel(guest)} is locked (${guest.lock})`, {
-        hint: prose`To see why: ${homelab`proxmox ${topicOf(guest.type)} unlock ${guest.vmid} --dry-run`}`,
+        hint: prose`To see why: ${homelab`proxmox ${commandTopic(guest.type)} unlock ${guest.vmid} --dry-run`}`,
         details: {vmid: guest.vmid, lock: guest.lock},
       })
     }

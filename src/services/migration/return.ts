@@ -1,5 +1,5 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {EXIT_CODES, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
+import {EXIT_CODES, failureExitCode, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestRef, type GuestRef} from '../../domain/guest.js'
 import {withMaintenance} from '../../domain/migration/drain.js'
 import {originsOf, withoutStep, type DrainJournal, type DrainStep} from '../../domain/migration/journal.js'
@@ -73,7 +73,7 @@ export class ReturnService extends Service {
     const ready = await this.watch.ready(node)
     const journal = read.value
     // Without a journal there is nothing to move, so it does not matter whether moves are possible.
-    if (ready.isErr() && (journal !== undefined || exitCodeOf(ready.error) !== EXIT_CODES.refused)) {
+    if (ready.isErr() && (journal !== undefined || failureExitCode(ready.error) !== EXIT_CODES.refused)) {
       return err(ready.error)
     }
 
@@ -269,7 +269,7 @@ export class ReturnService extends Service {
  * single guest.
  */
 function stopsReturn(failed: Failure): boolean {
-  return failed.kind === 'no-quorum' || exitCodeOf(failed) !== EXIT_CODES.refused
+  return failed.kind === 'no-quorum' || failureExitCode(failed) !== EXIT_CODES.refused
 }
 
 /** The journal without guests that are back, deleted, or were never moved. */

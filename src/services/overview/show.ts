@@ -2,7 +2,7 @@ import {ResultAsync} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {Backup} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
-import {disksOf, type GuestDisk} from '../../domain/device/disks.js'
+import {listGuestDisks, type GuestDisk} from '../../domain/device/disks.js'
 import {nicsOf, type GuestNic} from '../../domain/device/nics.js'
 import type {Failure} from '../../domain/failure.js'
 import {difference, readConfig, readConfigValue, type ConfigValues} from '../../domain/guest-config/config.js'
@@ -116,7 +116,7 @@ export class ShowGuestService extends Service {
       address: reachableAddress(addresses)?.address,
       ipAddresses: addresses.length === 0 ? undefined : [...new Set(addresses.map(({address}) => address))],
       user: user !== undefined && isUserName(user) ? user : undefined,
-      disks: settings && disksOf(guest.type, settings),
+      disks: settings && listGuestDisks(guest.type, settings),
       nics: settings && nicsOf(guest.type, settings),
       pending: settings && pendingValues(guest.type, settings),
       fileSystems,

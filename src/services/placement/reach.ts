@@ -1,7 +1,7 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {NAMED} from '../../domain/cluster/stalled.js'
 import {compact} from '../../domain/compact.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {DEFAULT_BRIDGE} from '../../domain/device/net-spec.js'
 import type {Failure} from '../../domain/failure.js'
 import type {CpuLevel} from '../../domain/placement/cpu-level.js'
@@ -180,7 +180,7 @@ export class ReachCheck extends Service {
 
   /** Checks that a node has a snippet. Only logins that may manage the storage can list its snippets. */
   private async lackOfSnippet(node: string, volume: string): Promise<string | undefined> {
-    const storage = storageOf(volume)
+    const storage = parseStorageId(volume)
     if (storage === undefined) return undefined
 
     const listed = await this.storages.volumes(node, storage, {content: 'snippets'}, NAMED)

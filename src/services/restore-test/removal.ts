@@ -2,7 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {volumesToDelete} from '../../domain/device/deletion.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {parseTags, topicOf, type Guest} from '../../domain/guest.js'
+import {parseTags, commandTopic, type Guest} from '../../domain/guest.js'
 import {isCreationTask} from '../../domain/restore-test/test-guest.js'
 import {KILLED} from '../../domain/task/killed.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
@@ -39,7 +39,7 @@ export class TestGuestRemoval extends Service {
 
       const volumes = unused.map(({volume}) => volume).join(', ')
       return fail('refused', `that would also delete ${volumes}, which the restore did not make`, {
-        hint: prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid} --force`}`,
+        hint: prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} --force`}`,
       })
     })
   }
@@ -68,7 +68,7 @@ export class TestGuestRemoval extends Service {
         if (steps.length > 0) {
           const cleanup = sentences(
             ...steps,
-            prose`Then run: ${homelab`proxmox ${topicOf(type)} delete ${vmid} --yes`}`,
+            prose`Then run: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`}`,
           )
           return fail('refused', 'this login cannot remove what its killed restore has left', {hint: cleanup, cleanup})
         }

@@ -1,7 +1,7 @@
 import {err, errAsync, ok, ResultAsync, type Result, okAsync} from 'neverthrow'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
-import {nameOf, topicOf, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
+import {guestNameOrId, commandTopic, guestLabel, guestNoun, type Guest} from '../../domain/guest.js'
 import {serialPortIn} from '../../domain/shell/serial-port.js'
 import {beforeKey, type Terminal, type TerminalEnd, type TerminalSize} from '../../domain/shell/terminal.js'
 import {parseOutcome} from '../../domain/task/task.js'
@@ -248,34 +248,34 @@ export class ConsoleService extends Service {
 
 /** The refusal for the console of a stopped guest or a template. */
 export function notRunning(guest: Guest): Failure {
-  const topic = topicOf(guest.type)
+  const topic = commandTopic(guest.type)
   return guest.template
     ? failure('refused', `${guestLabel(guest)} is a template and has no console`, {
-        hint: prose`Create a ${guestNoun(guest.type)} from it: ${homelab`proxmox ${topic} create NAME ${nameOf(guest)}`}`,
+        hint: prose`Create a ${guestNoun(guest.type)} from it: ${homelab`proxmox ${topic} create NAME ${guestNameOrId(guest)}`}`,
         details: {reason: 'template'},
       })
     : failure('refused', `${guestLabel(guest)} is not running`, {
-        hint: prose`Start it: ${homelab`proxmox ${topic} start ${nameOf(guest)}`}`,
+        hint: prose`Start it: ${homelab`proxmox ${topic} start ${guestNameOrId(guest)}`}`,
         details: {reason: 'not-running'},
       })
 }
 
 function noSerial(vm: Guest, port: string, pending: boolean, webUrl: string): Failure {
-  const restart = homelab`proxmox vm reboot ${nameOf(vm)}`
+  const restart = homelab`proxmox vm reboot ${guestNameOrId(vm)}`
   return pending
     ? failure('refused', `${guestLabel(vm)} gets its serial port after a restart`, {
         hint: prose`Restart it: ${restart}`,
         details: {reason: 'serial-port-pending'},
       })
     : failure('refused', `${guestLabel(vm)} has no serial port for a console`, {
-        hint: prose`To add one: ${homelab`proxmox vm config set ${nameOf(vm)} ${port}=socket`}, then ${restart}. Its screen in the web interface: ${webUrl}`,
+        hint: prose`To add one: ${homelab`proxmox vm config set ${guestNameOrId(vm)} ${port}=socket`}, then ${restart}. Its screen in the web interface: ${webUrl}`,
         details: {reason: 'no-serial-port'},
       })
 }
 
 function wrongSerial(vm: Guest, port: string): Failure {
   return failure('refused', `${port} of ${guestLabel(vm)} is a hardware port, without a console`, {
-    hint: prose`Add a virtual serial port: ${homelab`proxmox vm config set ${nameOf(vm)} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`}`,
+    hint: prose`Add a virtual serial port: ${homelab`proxmox vm config set ${guestNameOrId(vm)} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`}`,
     details: {reason: 'no-serial-port'},
   })
 }

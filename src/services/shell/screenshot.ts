@@ -1,6 +1,6 @@
 import {errAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, nameOf, type Guest} from '../../domain/guest.js'
+import {guestLabel, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ConsoleRepository} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
@@ -43,7 +43,7 @@ export class ScreenshotService extends Service {
 }
 
 function noScreen(vm: Guest, display: string): Failure {
-  const name = nameOf(vm)
+  const name = guestNameOrId(vm)
   return failure('not-supported', `${guestLabel(vm)} has no screen, because its display is vga=${display}`, {
     hint:
       display === 'none'

@@ -1,7 +1,7 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {fail, failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
-import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {
   newerThan,
@@ -187,7 +187,7 @@ export class SnapshotRollbackService extends Service {
 
     const lock = now.value.config['lock']
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
-    const tool = topicOf(guest.type)
+    const tool = commandTopic(guest.type)
     const steps: Prose[] = []
     if (lock !== undefined) {
       steps.push(

@@ -1,7 +1,7 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {readConfig, readConfigWithSecrets, type ConfigValues} from '../../domain/guest-config/config.js'
-import {nameOf, type Guest} from '../../domain/guest.js'
+import {guestNameOrId, type Guest} from '../../domain/guest.js'
 import {CURRENT, findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -52,7 +52,7 @@ export class SnapshotService extends Service {
     const limit = new NodeLimit()
     return fanOut(
       guests,
-      nameOf,
+      guestNameOrId,
       (guest): Promise<Result<GuestSnapshots, Failure>> => limit.run(guest.node, () => this.of(guest)),
       {parallel: Math.max(1, guests.length), failFast: false, ...(signal !== undefined && {signal})},
     )

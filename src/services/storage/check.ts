@@ -1,6 +1,6 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {describeStorage} from '../../domain/storage/affinity.js'
@@ -82,7 +82,7 @@ export class StorageCheck extends Service {
   }
 
   volume(node: string, volume: string): ResultAsync<Volume, Failure> {
-    const storage = storageOf(volume)
+    const storage = parseStorageId(volume)
     if (storage === undefined) {
       return failAsync('usage', `invalid volume id "${volume}"`, {
         hint: 'Use STORAGE:NAME, e.g. local-lvm:vm-101-disk-1',
@@ -232,7 +232,7 @@ function alternatives(
 
 function unknownVolume(node: string, volume: string, volumes: readonly Volume[]): Failure {
   const names = volumes.map((entry) => entry.volume)
-  const list = homelab`proxmox storage content ${storageOf(volume) ?? 'STORAGE'} --node ${node}`
+  const list = homelab`proxmox storage content ${parseStorageId(volume) ?? 'STORAGE'} --node ${node}`
   return failure('not-found', `volume "${volume}" not found on node ${node}`, {
     hint: prose`${didYouMean(volume, names)}To list volumes: ${list}`,
     details: {reason: 'volume-unknown', volume, node},

@@ -1,10 +1,10 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import {ownerOf} from '../../domain/device/deletion.js'
-import {storageOf} from '../../domain/device/disks.js'
+import {parseStorageId} from '../../domain/device/disks.js'
 import {refersTo} from '../../domain/device/volume-references.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import {isCreationTask} from '../../domain/restore-test/test-guest.js'
 import {createdVolumes, wasKilled} from '../../domain/task/killed.js'
 import {parseUpid, type Upid} from '../../domain/task/upid.js'
@@ -85,7 +85,7 @@ export class KilledTaskCleanup extends Service {
 
       const wasLocked = yield* this.#unlock(guest, kind.lock, remains)
       if (wasLocked && kind.createsGuest) {
-        const remove = homelab`proxmox ${topicOf(type)} delete ${guest.vmid} --yes`
+        const remove = homelab`proxmox ${commandTopic(type)} delete ${guest.vmid} --yes`
         remains.steps.push(prose`To delete the incomplete ${guestLabel(guest)}: ${remove}`)
       }
 
@@ -151,7 +151,7 @@ export class KilledTaskCleanup extends Service {
 
   async #delete(node: string, volume: string, {notes, steps}: Remains): Promise<void> {
     const deleted = await this.steps<unknown>(async function* () {
-      const upid = yield* this.pve.repository(NodeStorageRepository).delete(node, storageOf(volume) ?? '', volume)
+      const upid = yield* this.pve.repository(NodeStorageRepository).delete(node, parseStorageId(volume) ?? '', volume)
       if (upid === undefined) return ok(undefined)
       return this.pve.service(TaskService).waitOk(upid, `deletion of ${volume}`, this.#waitOptions())
     })

@@ -1,6 +1,6 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
-import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -106,7 +106,7 @@ function obstacleOf(
   set: SnapshotSet,
 ): Failure | undefined {
   const label = guestLabel(guest)
-  const tool = topicOf(guest.type)
+  const tool = commandTopic(guest.type)
   const details = {vmid: guest.vmid, node: guest.node}
   const snapshots = set.snapshots.map(({name}) => name)
   if (config['lock'] !== undefined) {

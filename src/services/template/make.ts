@@ -3,7 +3,7 @@ import {NAMED} from '../../domain/cluster/stalled.js'
 import type {CreationLayers} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
-import {bootDisk, storageOf} from '../../domain/device/disks.js'
+import {bootDisk, parseStorageId} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseImage, type Checksum} from '../../domain/file/image.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
@@ -149,7 +149,7 @@ export class TemplateMaker extends Service {
       .andThen(([plan]) => {
         const {guest} = plan as GuestCreatePlan
         const vm = {...guest, warnings: [...endOfLifeWarnings(image, this.clock.now()), ...guest.warnings]}
-        const storage = storageOf(String(vm.parameters[bootDisk(vm.parameters) ?? ''])) ?? ''
+        const storage = parseStorageId(String(vm.parameters[bootDisk(vm.parameters) ?? ''])) ?? ''
         const network = boot === undefined ? ok({}) : bootNetworkOptions(boot.network, vm.parameters, previous)
         return network.map((bootOptions) => ({order, vm, storage, bootOptions}))
       })
@@ -241,7 +241,7 @@ export class TemplateMaker extends Service {
         continue
       }
 
-      const storage = storageOf(source.volume) ?? ''
+      const storage = parseStorageId(source.volume) ?? ''
       const deleted = await storages.volumes(node, storage, {content: 'import'}, NAMED).andThen((volumes) => {
         const file = volumes.find(({volume}) => volume === source.volume)
         // A file on shared storage may already have been deleted through another node.

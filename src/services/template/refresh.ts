@@ -2,7 +2,7 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {CreationDefaults} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
-import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
+import {bootDisk, readDisk, parseStorageId} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Checksum} from '../../domain/file/image.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
@@ -306,7 +306,7 @@ function temporaryName(name: string): string {
 function creationLike({pool}: Guest, config: Config): CreationDefaults {
   const key = bootDisk(config)
   const {sizeBytes, volume = ''} = key === undefined ? {} : readDisk('qemu', key, String(config[key]))
-  const storage = storageOf(volume)
+  const storage = parseStorageId(volume)
   const bridge = parsePropertyString(String(config['net0'] ?? '')).get('bridge')
   return {
     ...defined({storage, diskBytes: sizeBytes, pool, bridge}),

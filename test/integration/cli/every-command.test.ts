@@ -6,7 +6,7 @@ import type {BaseCommand} from '../../../src/cli/base-command.js'
 import {dryRunFlag} from '../../../src/cli/flags.js'
 import {globalFlags} from '../../../src/cli/global-flags.js'
 import type {Column} from '../../../src/cli/output/columns.js'
-import {runtimeOf} from '../../../src/cli/process/runtime.js'
+import {resolveRuntime} from '../../../src/cli/process/runtime.js'
 import {allCommands, commandConfig, runCommand} from '../../helpers/cli/run-command.js'
 
 const FLAGS = fileURLToPath(new URL('../../fixtures/command-flags.txt', import.meta.url))
@@ -88,7 +88,7 @@ describe('every command', () => {
 
   it('every command with --dry-run ends its text with the closing line, and prints none with JSON', async () => {
     const config = await commandConfig()
-    Object.assign(runtimeOf(config), {onSignal: () => () => {}, setExitCode: () => {}})
+    Object.assign(resolveRuntime(config), {onSignal: () => () => {}, setExitCode: () => {}})
     const commands = config.commands.filter(({flags}) => 'dry-run' in flags)
     expect(commands.map(({id}) => id)).to.include.members(['proxmox:vm:create', 'autopilot:restore'])
 

@@ -14,7 +14,7 @@ function linesIn(folder: string): {file: string; line: string}[] {
     // The values of placeholders are unknown here.
     const text = fs
       .readFileSync(file, 'utf8')
-      .replaceAll('${topicOf(type)}', 'vm')
+      .replaceAll('${commandTopic(type)}', 'vm')
       .replaceAll(/\$\{[^{}]*\}/g, 'X')
     return text.split('\n').map((line) => ({file, line}))
   })

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {exitCodeOf, type Failure, type FailureKind} from '../../../src/domain/failure.js'
+import {failureExitCode, type Failure, type FailureKind} from '../../../src/domain/failure.js'
 import {RequestError, type Method, type RequestProblem} from '../../../src/proxmox/request-error.js'
 import {failureFromRequest, classifyTaskExit} from '../../../src/repositories/failure-from-request.js'
 import {isAboutState} from '../../../src/repositories/failure-rules.js'
@@ -450,7 +450,7 @@ describe('failureFromRequest', () => {
       for (const status of [596, 597, 599]) {
         const failed = refused(status, 'Connection timed out', undefined, 'put', '/nodes/pve2/qemu/100/config')
         expect(failed.kind).to.equal('outcome-unknown')
-        expect(exitCodeOf(failed)).to.equal(12)
+        expect(failureExitCode(failed)).to.equal(12)
         expect(refused(status, 'Connection timed out', undefined, 'get', '/nodes/pve2/qemu/100/config').kind).to.equal(
           'unreachable',
         )

@@ -3,7 +3,7 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
-import {findGuestsByName, guestLabel, topicOf, type Guest} from '../../../domain/guest.js'
+import {findGuestsByName, guestLabel, commandTopic, type Guest} from '../../../domain/guest.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {prose} from '../../../domain/text/advice.js'
@@ -211,7 +211,7 @@ export function newServiceName(
   {name, type, vmid}: Pick<Guest, 'name' | 'type' | 'vmid'>,
   taken: ReadonlySet<string>,
 ): string {
-  const plain = name === undefined ? topicOf(type) : validName(name, type)
+  const plain = name === undefined ? commandTopic(type) : validName(name, type)
   let unique = name === undefined || taken.has(plain) ? `${plain}-${vmid}` : plain
   for (let count = 2; taken.has(unique); count++) unique = `${plain}-${vmid}-${count}`
   return unique

@@ -5,7 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
-import {topicOf, type Guest} from '../../../domain/guest.js'
+import {commandTopic, type Guest} from '../../../domain/guest.js'
 import {identityOf, uidOf} from '../../../domain/guest/identity.js'
 import {homelab} from '../../../domain/text/advice.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
@@ -53,7 +53,7 @@ export function componentsOf(pve: Pve, guest: Guest): ResultAsync<Component[], F
 }
 
 function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
-  const topic = topicOf(type)
+  const topic = commandTopic(type)
   const identity = identityOf(type, current).toLowerCase()
   const reasons = new Map(excludedDisks(type, current).map(({key, reason}) => [key, reason]))
   const excludedAfterRestart = new Set(excludedDisks(type, pending).map(({key}) => key))

@@ -1,7 +1,7 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {nameOf} from '../../../domain/guest.js'
+import {guestNameOrId} from '../../../domain/guest.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import type {Claims} from '../../../domain/restore-test/claim.js'
@@ -34,7 +34,9 @@ export function guestTester(service: ServiceSettings, autopilot: Autopilot): Gue
         const {access, pve, settings} = yield* connect(autopilot)
         const guests = new TestGuests(pve, settings, access)
         const found = yield* guests.list(isSelected)
-        return ok(found.map((guest) => ({name: nameOf(guest), delete: () => new ResultAsync(guests.delete(guest))})))
+        return ok(
+          found.map((guest) => ({name: guestNameOrId(guest), delete: () => new ResultAsync(guests.delete(guest))})),
+        )
       }),
     test: (request) =>
       safeTry(async function* () {

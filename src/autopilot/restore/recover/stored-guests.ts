@@ -3,7 +3,7 @@ import type {Backup as Volume} from '../../../domain/backup/backup.js'
 import {riskySettings, settingNames} from '../../../domain/backup/root-settings.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
-import {topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
+import {commandTopic, type Guest, type GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {isInFuture} from '../../../domain/time/clock.js'
@@ -70,7 +70,7 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
       const times = pastTimes(guest, context.now)
       if (exported === undefined) return {guest, fate: fateByAge(times, latest)}
 
-      const exists = exported.has(`${topicOf(guest.type)} ${guest.vmid}`)
+      const exists = exported.has(`${commandTopic(guest.type)} ${guest.vmid}`)
       return {guest, fate: exists ? {} : fateByExport(times, bundle.time)}
     })
     // If a guest was replaced by one with the same name, the replacement gets the name.

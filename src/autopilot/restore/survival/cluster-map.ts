@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import {compact} from '../../../domain/compact.js'
-import {disksOf} from '../../../domain/device/disks.js'
+import {listGuestDisks} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
@@ -57,7 +57,7 @@ function configEntry({config, guest}: GuestFacts): (readonly [Guest, GuestConfig
   if (config === undefined) return []
 
   const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
-  const storages = compact(disksOf(guest.type, {now, next: now}).map(({storage}) => storage))
+  const storages = compact(listGuestDisks(guest.type, {now, next: now}).map(({storage}) => storage))
   const addresses = Object.values(now).flatMap((value) =>
     [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),
   )

@@ -1,6 +1,6 @@
 import type {Context} from 'hono'
 import type {ContentfulStatusCode} from 'hono/utils/http-status'
-import {exitCodeOf, failureDocument, type Failure} from '../../../domain/failure.js'
+import {failureExitCode, failureDocument, type Failure} from '../../../domain/failure.js'
 import {joinProse} from '../../../domain/text/advice.js'
 import {jsonOutput} from '../../../domain/text/suggestions.js'
 import {withWholeSeconds} from '../../../domain/time/output.js'
@@ -9,7 +9,7 @@ import {withWholeSeconds} from '../../../domain/time/output.js'
 const STATUS: Readonly<Record<number, ContentfulStatusCode>> = {2: 400, 4: 403, 5: 404, 6: 409, 8: 400}
 
 export function statusOf(failed: Failure): ContentfulStatusCode {
-  return failed.kind === 'authentication' ? 401 : (STATUS[exitCodeOf(failed)] ?? 500)
+  return failed.kind === 'authentication' ? 401 : (STATUS[failureExitCode(failed)] ?? 500)
 }
 
 /** True if a request expects an HTML page rather than JSON or metrics. */

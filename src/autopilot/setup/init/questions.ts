@@ -2,7 +2,7 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
 import type {AppEnvironment} from '../../../config/locations.js'
-import {guestLabel, guestArgumentFor, nameOf} from '../../../domain/guest.js'
+import {guestLabel, guestArgumentFor, guestNameOrId} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
@@ -156,7 +156,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
   return [
     {
       key: '--jobs-only',
-      ask: `No job backs up ${nameList(guests.map((guest) => nameOf(guest)))}. Should the autopilot do that?`,
+      ask: `No job backs up ${nameList(guests.map((guest) => guestNameOrId(guest)))}. Should the autopilot do that?`,
       when: (answers) => coverage !== undefined && storageIn(answers) === undefined,
       choices: () => [
         {value: '', text: 'Yes', details: 'also for future guests that are in no job'},

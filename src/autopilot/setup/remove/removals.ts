@@ -3,7 +3,7 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {guestLabel, nameOf} from '../../../domain/guest.js'
+import {guestLabel, guestNameOrId} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {subjectOf} from '../../backup/finding-alerts.js'
 import {removeService, type TextEdit} from '../../config/entries.js'
@@ -53,7 +53,7 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
   if (living !== undefined && !settings.guests?.isLeftOut(living)) {
     // A name in `except` excludes every guest that has it.
     const hasNamesake = guests.some((other) => other !== living && other.name === living.name)
-    const entry = hasNamesake ? living.vmid : nameOf(living)
+    const entry = hasNamesake ? living.vmid : guestNameOrId(living)
     return fail('refused', `cannot remove ${name}, because ${guestLabel(living)} exists and "guests: all" covers it`, {
       hint: prose`Add ${entry} to "except" in the config file to stop its backups: ${homelab`autopilot edit`}`,
     })

@@ -4,7 +4,7 @@ import {newestGood, timeOf, type AuditFacts, type GuestFacts} from '../../../dom
 import {defined} from '../../../domain/defined.js'
 import {updateFindings} from '../../../domain/doctor/node-rules.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import {guestLabel, guestNameOrId, type Guest} from '../../../domain/guest.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {blockedText} from '../../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
@@ -323,7 +323,9 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return this.pve
       .service(BackupAuditService)
       .collect({vmids: guests.map(({vmid}) => vmid)})
-      .map((facts) => facts.audited.filter((subject) => !hasBackup(subject, facts)).map(({guest}) => nameOf(guest)))
+      .map((facts) =>
+        facts.audited.filter((subject) => !hasBackup(subject, facts)).map(({guest}) => guestNameOrId(guest)),
+      )
   }
 }
 

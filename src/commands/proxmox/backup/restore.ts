@@ -10,7 +10,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {applyOptions, runChange} from '../../../cli/change.js'
 import {createdText} from '../../../cli/create/created-text.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
-import {nodeShellOf} from '../../../cli/node/node-shell.js'
+import {createNodeShell} from '../../../cli/node/node-shell.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
@@ -114,7 +114,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
       if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
     }
 
-    const ssh = await nodeShellOf(this)
+    const ssh = await createNodeShell(this)
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
     // A guest is never overwritten with a backup that may not be the one that was meant.

@@ -3,7 +3,7 @@ import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {dryRunFlag, textFlag} from '../../../cli/flags.js'
-import {nodeShellOf} from '../../../cli/node/node-shell.js'
+import {createNodeShell} from '../../../cli/node/node-shell.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {readTextFile} from '../../../cli/process/read-file.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
@@ -38,7 +38,7 @@ export default class SnippetUpload extends BaseCommand {
     const text = await this.unwrap(readTextFile(resolve(this.runtime.cwd, args.file)))
     await offerContent(this, 'snippets', flags, storage)
     const request = {force, name, node, storage, text, keepsExisting: flags['if-not-exists']}
-    const plan = await this.unwrap(planSnippetUpload(await this.pve(), await nodeShellOf(this), request))
+    const plan = await this.unwrap(planSnippetUpload(await this.pve(), await createNodeShell(this), request))
     const {changed, nodes, skipped, volume} = plan.preview
     const problems = skipped.map(
       (skip) => `${skip.node} is skipped, because ${skip.reason}. Repeat the upload when it is back`,

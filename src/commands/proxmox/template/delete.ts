@@ -1,6 +1,6 @@
 import {FileDeleteCommand} from '../../../cli/file/delete-command.js'
 import type {Failure} from '../../../domain/failure.js'
-import {topicOf, guestLabel, findGuestsByName} from '../../../domain/guest.js'
+import {commandTopic, guestLabel, findGuestsByName} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {ClusterService} from '../../../services/cluster/status.js'
 
@@ -23,7 +23,7 @@ export default class TemplateDelete extends FileDeleteCommand {
     const [guest] = findGuestsByName((await cluster.listTemplates()).unwrapOr([]), name)
     if (guest === undefined) return failed
 
-    const topic = topicOf(guest.type)
+    const topic = commandTopic(guest.type)
     return {
       ...failed,
       isDefinite: false,

@@ -1,6 +1,6 @@
 import {defined} from '../../defined.js'
 import {failure, type Failure} from '../../failure.js'
-import {topicOf, type Guest} from '../../guest.js'
+import {commandTopic, type Guest} from '../../guest.js'
 import {homelab, prose} from '../../text/advice.js'
 import type {Settings, Value} from '../settings.js'
 import {diskIn, hasFixedSize, parseDisk, withVolumeOf, type Disk} from './disks.js'
@@ -87,13 +87,13 @@ function refuseForKept(
     : growTo !== undefined && diskIn(running, key)?.volume !== present?.volume
   if (isWaiting) {
     return failure('refused', 'has a pending change', {
-      hint: prose`Restart the guest first: ${homelab`proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`}`,
+      hint: prose`Restart the guest first: ${homelab`proxmox ${commandTopic(guest.type)} reboot ${guest.vmid}`}`,
     })
   }
 
   return isMove && guest.type === 'lxc' && guest.status !== 'stopped'
     ? failure('refused', 'cannot move while the container is running', {
-        hint: prose`Shut it down first: ${homelab`proxmox ${topicOf(guest.type)} shutdown ${guest.vmid}`}`,
+        hint: prose`Shut it down first: ${homelab`proxmox ${commandTopic(guest.type)} shutdown ${guest.vmid}`}`,
       })
     : undefined
 }
@@ -124,7 +124,7 @@ function refuseForNew(
       const move =
         guest.type === 'qemu' && wanted.format !== undefined
           ? homelab`proxmox vm disk move ${disk} --disk-format ${wanted.format}`
-          : homelab`proxmox ${topicOf(guest.type)} disk move ${disk}`
+          : homelab`proxmox ${commandTopic(guest.type)} disk move ${disk}`
       const hint = prose`To move it back: ${move}`
       return failure('refused', `is ${present.volume} now, and its old volume lacks the data written since`, {hint})
     }

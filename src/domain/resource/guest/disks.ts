@@ -1,5 +1,5 @@
 import {defined} from '../../defined.js'
-import {bootDisk, isCloudInitVolume, proxmoxSize, readDisk, storageOf} from '../../device/disks.js'
+import {bootDisk, isCloudInitVolume, proxmoxSize, readDisk, parseStorageId} from '../../device/disks.js'
 import {isDiskKey} from '../../guest-config/keys.js'
 import type {GuestType} from '../../guest.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
@@ -59,7 +59,7 @@ export function parseDisk(value: Value): Disk {
   return defined({
     source: volumeSource(volume),
     volume,
-    storage: storageOf(volume),
+    storage: parseStorageId(volume),
     sizeBytes: bytesOf(parts.get('size'), 'B'),
     format: parts.get('format') ?? /\.(qcow2|raw|vmdk)$/.exec(volume)?.[1],
     parts,
@@ -69,7 +69,7 @@ export function parseDisk(value: Value): Disk {
 function volumeSource(volume: string): Disk['source'] {
   if (isCloudInitVolume(volume)) return 'cloudinit'
 
-  const isOwn = storageOf(volume) !== undefined && GUEST_VOLUME.test(volume) && !/:(?:iso|import)\//.test(volume)
+  const isOwn = parseStorageId(volume) !== undefined && GUEST_VOLUME.test(volume) && !/:(?:iso|import)\//.test(volume)
   return isOwn ? 'volume' : 'external'
 }
 

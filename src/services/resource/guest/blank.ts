@@ -1,6 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {storageOf} from '../../../domain/device/disks.js'
+import {parseStorageId} from '../../../domain/device/disks.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {vmidIn, type GuestType} from '../../../domain/guest.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
@@ -72,7 +72,7 @@ export async function missingFiles(change: Change, node: string, context: PlanCo
   const files = disksOf(type, settings).filter(({source}) => source === 'external')
   const refusals: Refusal[] = []
   for (const {key, volume} of [...files, {key: 'hookscript', volume: textOf(settings['hookscript'])}]) {
-    if (storageOf(volume) === undefined) continue
+    if (parseStorageId(volume) === undefined) continue
 
     const found = await reader.pve.service(VolumeFinder).nodesWith(volume, resources.value, node)
     if (found.isErr()) refusals.push({key, failure: found.error})

@@ -21,7 +21,7 @@ import {readState} from './read.js'
 import {withContainerDevices, withVmDevices} from './request.js'
 
 /** The request for a guest, bound to the service for its type. */
-interface Order {
+interface PreparedRequest {
   readonly request: GuestCreateRequest
   readonly expected: Expected
   plan(): ResultAsync<GuestCreatePlan, Failure>
@@ -42,7 +42,7 @@ export function previewFromSource(
 ): ResultAsync<GuestPreview | undefined, Failure> {
   // Secrets are not read for a plan, but a password gives a VM a cloud-init drive.
   const password = change.desired.secrets.length === 0 ? undefined : new Secret('not read yet')
-  return orderOf(change, password, context).andThen(({plan, request}) =>
+  return prepareRequest(change, password, context).andThen(({plan, request}) =>
     plan()
       .map(({preview}) => preview)
       .orElse((cause) => (waitsForOthers(cause, [request, change.settings], context) ? ok(undefined) : err(cause))),
@@ -55,8 +55,8 @@ export function previewFromSource(
  * Fails like `previewFromSource`, or with the failure of a creation step, such as `task-failed`.
  */
 export function createFromSource(change: Change, context: WriteContext): ResultAsync<number, Failure> {
-  return orderOf(change, passwordOf(change, context), context)
-    .andThen((order) => order.plan())
+  return prepareRequest(change, passwordOf(change, context), context)
+    .andThen((prepared) => prepared.plan())
     .andThen((plan) => plan.apply(context.wait))
     .map(({vmid}) => vmid)
 }
@@ -73,7 +73,7 @@ export function resumeFromSource(
 ): ResultAsync<unknown, Failure> {
   const existing = context.reader.pve.service(ExistingGuests)
   return safeTry(async function* () {
-    const {expected} = yield* orderOf(change, passwordOf(change, context), context)
+    const {expected} = yield* prepareRequest(change, passwordOf(change, context), context)
     const {config} = yield* readState(context.reader, guest)
     const plan = yield* existing.resume(guest, mark, {...expected, settings: undefined}, config)
     return plan.apply(context.wait)
@@ -117,9 +117,13 @@ export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | 
   return password === undefined ? undefined : new Secret(password)
 }
 
-function orderOf({desired}: Change, password: Secret | undefined, context: PlanContext): ResultAsync<Order, Failure> {
+function prepareRequest(
+  {desired}: Change,
+  password: Secret | undefined,
+  context: PlanContext,
+): ResultAsync<PreparedRequest, Failure> {
   const pve = creationServices(context)
-  const bind = <R extends GuestCreateRequest>(kind: GuestKind<R>, built: R): Order => {
+  const bind = <R extends GuestCreateRequest>(kind: GuestKind<R>, built: R): PreparedRequest => {
     const request = {
       ...built,
       refuseRootOptions: context.refuseRootOptions,

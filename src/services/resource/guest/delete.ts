@@ -5,7 +5,7 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {isCloudInitVolume} from '../../../domain/device/disks.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
-import {topicOf, type Guest} from '../../../domain/guest.js'
+import {commandTopic, type Guest} from '../../../domain/guest.js'
 import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -152,7 +152,7 @@ function requireBackup(guest: Guest, config: Config, context: PlanContext): Resu
       return fail('refused', gap, {hint})
     }
 
-    const hint = prose`To delete it anyway: ${homelab`proxmox ${topicOf(guest.type)} delete ${guest.vmid}`}`
+    const hint = prose`To delete it anyway: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid}`}`
     const refusal = failure('refused', `it may hold data, and ${gap}`, {hint})
     return (yield* isUntouched(guest, config, undoOf, reader).mapErr(() => refusal)) ? ok(backup) : err(refusal)
   })

@@ -1,4 +1,4 @@
-import {guestNoun, parseTags, topicOf, type GuestType} from '../../../domain/guest.js'
+import {guestNoun, parseTags, commandTopic, type GuestType} from '../../../domain/guest.js'
 import {identityOf, isSameGuest} from '../../../domain/guest/identity.js'
 import {isOn} from '../../../domain/resource/fields.js'
 import {GUEST_FIREWALL} from '../../../domain/resource/firewall/format.js'
@@ -15,7 +15,7 @@ import {updateGuest} from './update.js'
 
 function guestKind(type: GuestType): ResourceKind {
   return {
-    kind: topicOf(type),
+    kind: commandTopic(type),
     noun: guestNoun(type),
     folder: type === 'qemu' ? 'vms' : 'containers',
     fields: guestFields(type),

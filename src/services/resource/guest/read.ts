@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {isSecretKey} from '../../../domain/guest-config/keys.js'
 import {withoutOrigin} from '../../../domain/guest-config/origin.js'
 import {isGenerated} from '../../../domain/guest-config/server-keys.js'
-import {guestLabel, topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
+import {guestLabel, commandTopic, type Guest, type GuestType} from '../../../domain/guest.js'
 import {byName} from '../../../domain/resource/format.js'
 import {normalized} from '../../../domain/resource/guest/canonical.js'
 import type {GuestState} from '../../../domain/resource/guest/disk-changes.js'
@@ -82,7 +82,7 @@ export function readGuest(
     if (guest === undefined || (guest.type !== type && desired === undefined)) return ok(undefined)
     if (guest.type !== type) {
       return fail('vmid-conflict', `VMID ${guest.vmid} belongs to ${guestLabel(guest)}`, {
-        hint: `Use another vmid, or write kind: ${topicOf(guest.type)}`,
+        hint: `Use another vmid, or write kind: ${commandTopic(guest.type)}`,
       })
     }
 
@@ -96,7 +96,7 @@ export function readGuest(
     const {node, vmid} = guest
     const name = textOf(settings[type === 'qemu' ? 'name' : 'hostname']) || undefined
     return ok({
-      kind: topicOf(type),
+      kind: commandTopic(type),
       id: String(vmid),
       identity: defined({name, vmid, node}),
       settings,

@@ -1,7 +1,7 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {NAMED} from '../../../domain/cluster/stalled.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
-import {storageOf} from '../../../domain/device/disks.js'
+import {parseStorageId} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import {createdAt} from '../../../domain/guest-config/origin.js'
 import type {Guest} from '../../../domain/guest.js'
@@ -64,7 +64,7 @@ export function isUntouched(
       const filter = {vmid: guest.vmid}
       const volumes = yield* pve
         .repository(NodeStorageRepository)
-        .volumes(guest.node, storageOf(volume) ?? '', filter, NAMED)
+        .volumes(guest.node, parseStorageId(volume) ?? '', filter, NAMED)
       if (Date.parse(volumes.find((found) => found.volume === volume)?.createdAt ?? '') < earliestMs) return ok(false)
     }
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {
   diskMountedAt,
-  disksOf,
+  listGuestDisks,
   diskWithVolume,
   freeDiskSlot,
   freeUnused,
@@ -62,7 +62,7 @@ describe('disks of guests', () => {
   }
 
   it('disks are listed in order, with pending changes', () => {
-    const list = disksOf(
+    const list = listGuestDisks(
       'qemu',
       settings(
         {name: 'web', unused0: 's:v4', scsi10: 's:v2', scsi2: 's:v1', ide0: 's:v3', scsihw: 'lsi', memory: '512'},

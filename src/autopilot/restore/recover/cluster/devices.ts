@@ -1,5 +1,5 @@
 import {savedDisk} from '../../../../domain/backup/restore-plan.js'
-import {storageOf} from '../../../../domain/device/disks.js'
+import {parseStorageId} from '../../../../domain/device/disks.js'
 import type {Values} from '../../../../domain/entry/kind.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../../domain/guest.js'
@@ -83,7 +83,9 @@ async function missingPath(path: string, {node, pathExists}: Host): Promise<Miss
 
 async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {
   for (const volume of volumes) {
-    if (storageOf(volume) !== undefined && !(await host.hasVolume(volume))) return {reason: `${volume} does not exist`}
+    if (parseStorageId(volume) !== undefined && !(await host.hasVolume(volume))) {
+      return {reason: `${volume} does not exist`}
+    }
   }
 
   return undefined

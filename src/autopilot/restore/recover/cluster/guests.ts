@@ -3,10 +3,10 @@ import {savedDisk} from '../../../../domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../domain/backup/saved-config.js'
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
-import {storageOf, type DiskLine} from '../../../../domain/device/disks.js'
+import {parseStorageId, type DiskLine} from '../../../../domain/device/disks.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
-import {guestLabel, topicOf} from '../../../../domain/guest.js'
+import {guestLabel, commandTopic} from '../../../../domain/guest.js'
 import {isSameGuest, vmCreationTime} from '../../../../domain/guest/identity.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
@@ -75,7 +75,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
   const {type, vmid} = guest
   const values = valuesOf(guest)
   const name = values[type === 'qemu' ? 'name' : 'hostname']
-  const subject = `${topicOf(type)} ${name === undefined ? vmid : `${name} (${vmid})`}`
+  const subject = `${commandTopic(type)} ${name === undefined ? vmid : `${name} (${vmid})`}`
   const node = context.nodes.of(guest.node)
   return safeTry(async function* () {
     const placed = volumesOf(guest).map(({sizeBytes = 0, storage}) => ({
@@ -179,7 +179,7 @@ function isPlaceholder({digest: _digest, meta: _meta, ...config}: Readonly<Recor
 
 function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: GuestContext): Host {
   async function hasVolume(volume: string): Promise<boolean> {
-    const storage = storageOf(volume) ?? ''
+    const storage = parseStorageId(volume) ?? ''
     if (!node.storages.some((state) => state.storage === storage)) {
       // If the recovery has not created the storage yet, its volumes cannot be listed. Assume that the volume exists,
       // and check again after the storage is created.

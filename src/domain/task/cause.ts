@@ -1,11 +1,10 @@
-import {dictionary} from '../dictionary.js'
-import type {FailureDetails} from '../failure-details.js'
+import type {FailureDetails, FailureReason} from '../failure-details.js'
 import {commandTopic, type GuestType} from '../guest.js'
 import {homelab, type Advice, type Prose} from '../text/advice.js'
 import {lockMeaning} from './locks.js'
 
 interface CauseFacts {
-  readonly reason: string
+  readonly reason: FailureReason
   readonly details: FailureDetails
   readonly hint?: Prose
   readonly upid: string
@@ -15,7 +14,7 @@ interface CauseFacts {
 }
 
 export interface TaskCause {
-  readonly reason: string
+  readonly reason: FailureReason | 'waits-for-lock'
   readonly cause: Prose
   /** The next command to run. */
   readonly next?: Advice
@@ -35,7 +34,7 @@ const show = (facts: CauseFacts): Advice | undefined =>
   guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} show ${vmid}`)
 
 /** Explanations by `reason` of a failure. */
-const CAUSES = dictionary<Entry>({
+const CAUSES: Partial<Record<FailureReason, Entry>> = {
   'no-quorum': {cause: 'The cluster had no quorum: too few nodes were online.', next: STATUS},
   'cluster-files-read-only': {
     cause: 'The cluster had no quorum, so its configuration could not be written.',
@@ -139,7 +138,7 @@ const CAUSES = dictionary<Entry>({
         ? (show(facts) ?? NODES())
         : guestCommand(facts, (noun, vmid) => homelab`proxmox ${noun} unlock ${vmid} --dry-run`),
   },
-})
+}
 
 export function explainCause(facts: CauseFacts): TaskCause | undefined {
   const entry = CAUSES[facts.reason]

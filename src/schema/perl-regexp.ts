@@ -1,8 +1,10 @@
+import {dictionary} from '../domain/dictionary.js'
+
 /** The equivalent of Perl's `$` without modifiers: the end of the text, or just before a final newline. */
 const END = String.raw`(?=\n?(?![\s\S]))`
 const ABSOLUTE_END = String.raw`(?![\s\S])`
 /** The equivalents of Perl's `\A`, `\Z` and `\z`. */
-const ANCHORS: Readonly<Record<string, string>> = {A: '^', Z: END, z: ABSOLUTE_END}
+const ANCHORS = dictionary<string>({A: '^', Z: END, z: ABSOLUTE_END})
 
 function otherCase(char: string): string {
   return char === char.toLowerCase() ? char.toUpperCase() : char.toLowerCase()

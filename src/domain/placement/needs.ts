@@ -1,5 +1,6 @@
 import type {DiskSpec} from '../device/disk-spec.js'
 import {readDisk, parseStorageId} from '../device/disks.js'
+import {dictionary} from '../dictionary.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestType} from '../guest.js'
 import {parsePropertyString} from '../text/property-string.js'
@@ -8,7 +9,7 @@ import type {VolumeSpaceNeed, StorageNeed} from './new-guest.js'
 
 const DEVICE_KEY = /^(hostpci|usb|virtiofs)\d+$/
 const KINDS = {hostpci: 'pci', usb: 'usb', virtiofs: 'dir'} as const
-const DRIVE_KINDS: Readonly<Record<string, DiskNeed['kind']>> = {cdrom: 'cdrom', cloudinit: 'generated'}
+const DRIVE_KINDS = dictionary<DiskNeed['kind']>({cdrom: 'cdrom', cloudinit: 'generated'})
 
 /**
  * What a guest's configuration needs from its node. Devices of a resource mapping can be on other nodes too; devices,

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
 import {checkWorkingStorage} from '../import/sources.js'
 import type {Call} from '../kernel/call.js'
@@ -139,10 +140,10 @@ function checkImportSource(call: Call, vmid: number, key: string, source: string
   }
 }
 
-const REQUIRED_FOR_IMPORT: Readonly<Record<string, readonly string[]>> = {
+const REQUIRED_FOR_IMPORT = dictionary<readonly string[]>({
   efidisk0: ['efitype', 'pre-enrolled-keys'],
   tpmstate0: ['version'],
-}
+})
 
 /** Refuses contradictory options of a drive. */
 export function checkDriveOptions(options: Readonly<Record<string, number | string>>): void {

@@ -1,4 +1,5 @@
 import {createHash, randomBytes} from 'node:crypto'
+import {dictionary} from '../../domain/dictionary.js'
 import {broadContentType} from '../../domain/storage/content.js'
 import {listItems} from '../../domain/text/lines.js'
 import type {Params} from '../kernel/call.js'
@@ -117,7 +118,7 @@ export function updatedConfig(
 }
 
 /** The option that names the volume group or pool, by storage type. */
-const POOL_OPTIONS: Readonly<Record<string, string>> = {lvm: 'vgname', lvmthin: 'vgname', zfspool: 'pool'}
+const POOL_OPTIONS = dictionary<string>({lvm: 'vgname', lvmthin: 'vgname', zfspool: 'pool'})
 
 /**
  * Nodes without the volume group or pool of a new storage. It only exists if another storage uses it, an installer creates it, or

@@ -29,7 +29,7 @@ import {chooseForRestore, optionsOf, type Choice, type Question} from '../restor
 import {questionTexts} from '../restore/question.js'
 import {askBackup, newerDataText, withDate} from './backup-question.js'
 import type {AutopilotCommand} from './command.js'
-import {unusedFolder} from './restore-line.js'
+import {unusedFolder} from './unused-folder.js'
 
 /** Flags that select which backup a command uses. */
 export const backupFlags = {

@@ -18,7 +18,7 @@ import {PageClock} from '../server/dashboard/data/page-clock.js'
 import {selectedPaths, selectionFields} from '../server/dashboard/selection.js'
 import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {newerDataText} from './backup-question.js'
-import {unusedFolder} from './restore-line.js'
+import {unusedFolder} from './unused-folder.js'
 
 export interface RestoreEngine {
   /** Starts a restore in the background, and returns its run ID. */

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {textFlag} from '../../cli/flags.js'
@@ -56,12 +55,4 @@ export function fileFlagFailure(failed: Failure, file: string, service: string):
   const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
   if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: joinProse([failed.hint, hint], '\n')}
   return failure('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
-}
-
-/** Returns the path of a folder that does not exist yet. A name that is taken gets a number. */
-export function unusedFolder(parent: string, name: string): string {
-  for (let number = 1; ; number++) {
-    const folder = path.join(parent, number === 1 ? name : `${name}-${number}`)
-    if (!fs.existsSync(folder)) return folder
-  }
 }

@@ -1,8 +1,8 @@
+import type {Interfaces} from '@oclif/core'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {joinVariables, splitVariables} from '../../domain/guest-config/variables.js'
 import {textsFlag} from '../flags.js'
-import type {FlagValues} from '../list-command.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 import {readPairs} from './pairs.js'
@@ -21,7 +21,7 @@ export const variableFlags = {
 
 export const unsetVariableFlag = {'unset-env': textsFlag('Remove these environment variables.', 'NAME[,NAME]')}
 
-export type VariableFlags = Partial<FlagValues<typeof variableFlags & typeof unsetVariableFlag>>
+export type VariableFlags = Partial<Interfaces.InferredFlags<typeof variableFlags & typeof unsetVariableFlag>>
 
 /** `NAME=VALUE` or `NAME`. Errors name only the origin, because a malformed entry may be part of a password. */
 interface Entry {

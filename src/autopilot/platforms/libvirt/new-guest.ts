@@ -68,7 +68,8 @@ function addMark(definition: Element, {folder, run}: Mark): void {
   mark.setAttribute('folder', folder)
   if (run !== undefined) mark.setAttribute('run', run)
 
-  ;(find(definition, 'metadata') ?? append(definition, 'metadata')).appendChild(mark)
+  const metadata = find(definition, 'metadata') ?? append(definition, 'metadata')
+  metadata.appendChild(mark)
 }
 
 /**

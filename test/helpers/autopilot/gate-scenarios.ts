@@ -168,7 +168,9 @@ export async function playScenario(
       ? lab.withArchives(...argv)
       : lab.inContainer(...argv))
     expect(exitCode, `${command}: ${stdout}${stderr.slice(-500)}`).to.equal(0)
-    expect(stdout + stderr).not.to.match(/homelab-gate|lacks lxc/)
+    expect(stdout + stderr).not.to.contain('homelab-gate')
+    // The stand-in for ssh cannot edit a simulated container. `withArchives` checks that the key may do so.
+    if (!command.startsWith('+')) expect(stdout + stderr).not.to.contain('lacks lxc')
   }
 
   expect(allowed.filter((words) => !lab.allows(NODE, words))).to.deep.equal([])

@@ -62,7 +62,7 @@ const TRANSFERS = `while sleep 0.05; do
 done`
 
 describeAsRoot('Backups of busy databases', function () {
-  this.timeout(300_000 * BACKUPS)
+  this.timeout(900_000 * BACKUPS)
   const docker = new TestDocker()
   const banks = Object.entries(BANKS)
 

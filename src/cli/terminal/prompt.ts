@@ -32,8 +32,9 @@ export interface Prompt {
 }
 
 export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
-  const possible = !options.noInput && runtime.stdin.isTTY && runtime.stderr.isTTY
-  const context = {signal: options.signal, output: process.stderr, input: process.stdin}
+  // Every connection creates a prompt, but few ask. Opening stdin takes 3% of a short command's time, so it must wait.
+  const isPossible = () => !options.noInput && runtime.stderr.isTTY && runtime.stdin.isTTY
+  const context = {signal: options.signal, output: process.stderr}
 
   const ask = <T>(
     question: string,
@@ -41,7 +42,7 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
     put: (prompts: typeof import('@inquirer/prompts'), message: string) => Promise<T>,
   ): ResultAsync<T, Failure> =>
     new ResultAsync(
-      possible
+      isPossible()
         ? import('@inquirer/prompts')
             .then((prompts) => put(prompts, questionText(question, runtime)))
             .then(
@@ -52,7 +53,9 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
     )
 
   return {
-    possible,
+    get possible() {
+      return isPossible()
+    },
     confirm: (question, flag, suggested = false) =>
       ask(question, flag, ({confirm}, message) => confirm({message, default: suggested}, context)),
     confirmName: (question, name, flag) =>

@@ -151,6 +151,16 @@ describe('prompts', () => {
     }
   })
 
+  it('does not open stdin for a command that asks nothing', () => {
+    const {runtime} = fakeRuntime({isTTY: true, columns: 80})
+    const openStdin = sinon.stub().returns(runtime.stdin)
+    Object.defineProperty(runtime, 'stdin', {get: openStdin})
+
+    createPrompt(runtime, {noInput: false, signal: new AbortController().signal})
+
+    expect(openStdin.called).to.equal(false)
+  })
+
   it('--no-input disables prompts, even on a terminal', async () => {
     const {runtime} = fakeRuntime({isTTY: true, columns: 80})
     const prompt = createPrompt(runtime, {noInput: true, signal: new AbortController().signal})

@@ -37,13 +37,16 @@ const SECRET_PARAMETERS = new Set([
 const SECRET_VALUE =
   /^\w+:\/\/([^/]*@|.*(\?|\/api\/webhooks\/|slack\.com\/services\/|telegram\.org\/bot))|(^|,)(key|pass\w*|secret|\w*token)=/
 
+/** No parameter of the API is in capitals. Such a name is a container's variable that was typed without `--env`. */
+const VARIABLE_NAME = /^[A-Z][A-Z\d_]*$/
+
 /** `content` is the text of a file for the guest agent, but a list of these types for a storage. */
 const CONTENT_TYPES = /^((backup|ct-vol|images|import|iso|none|rootdir|snippets|vm-state|vm-vol|vztmpl)(,|$))+$/
 
 /** True if a parameter may contain a secret, judging by its name or its value. */
 export function isSecretParameter(name: string, value = ''): boolean {
   if (name === 'content' && CONTENT_TYPES.test(value)) return false
-  return SECRET_PARAMETERS.has(name.toLowerCase()) || SECRET_VALUE.test(value)
+  return SECRET_PARAMETERS.has(name.toLowerCase()) || VARIABLE_NAME.test(name) || SECRET_VALUE.test(value)
 }
 
 /** Replaces the values of `--env NAME=VALUE` and `env=NAME=VALUE` in the words of a command line. */

@@ -37,6 +37,10 @@ describe('redact', () => {
     for (const name of ['name', 'vmid', 'description', 'tokenid']) expect(isSecretParameter(name), name).to.equal(false)
   })
 
+  it('hides a variable that was typed as a setting', () => {
+    for (const name of ['DB_PASSWORD', 'S3_KEY', 'B']) expect(isSecretParameter(name), name).to.equal(true)
+  })
+
   it("hides the content of a file, but not a storage's content types", () => {
     for (const value of ['backup', 'images,rootdir']) expect(isSecretParameter('content', value), value).to.equal(false)
 

@@ -68,11 +68,7 @@ export function parseNewSize(text: string): Result<NewSize, Failure> {
  * Returns the new size of a disk in bytes. Fails with `invalid-parameter` if the disk would shrink, and with `refused`
  * if the size is relative and the current size is unknown.
  */
-export function newSize(
-  guest: Guest,
-  disk: GuestDisk,
-  desired: NewSize,
-): Result<{readonly disk: GuestDisk; readonly bytes: number}, Failure> {
+export function newSize(guest: Guest, disk: GuestDisk, desired: NewSize): Result<number, Failure> {
   const {key, sizeBytes} = disk
   if (sizeBytes === undefined && desired.relative) {
     return fail('refused', `the configuration of ${guestLabel(guest)} does not contain the size of ${key}`, {
@@ -84,7 +80,7 @@ export function newSize(
   const requested = (desired.relative ? oldBytes : 0) + desired.bytes
   // Proxmox VE counts in KiB, and rounds up.
   const bytes = Math.ceil(requested / 1024) * 1024
-  if (bytes >= oldBytes) return ok({disk, bytes})
+  if (bytes >= oldBytes) return ok(bytes)
 
   const name = guest.name ?? guest.vmid
   const smaller = `${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}`

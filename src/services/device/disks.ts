@@ -89,7 +89,7 @@ export class DiskService extends Service {
         const disk = yield* requireDisk(guest, settings, key)
         yield* checkKind(guest, disk, what, NOT_RESIZED)
 
-        const {bytes} = yield* newSize(guest, disk, desired.value)
+        const bytes = yield* newSize(guest, disk, desired.value)
         const {sizeBytes: previousSizeBytes = 0, storage = ''} = disk
         const planned = {action: 'resize', key, facts: {disk}} as const
         if (bytes === disk.sizeBytes) return ok(planned)

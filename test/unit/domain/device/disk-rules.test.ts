@@ -20,7 +20,7 @@ describe('the new size of a disk', () => {
     parseNewSize(text)
       .andThen((desired) => newSize(vm, of, desired))
       .match(
-        ({bytes}) => bytes,
+        (bytes) => bytes,
         ({kind}) => kind,
       )
 

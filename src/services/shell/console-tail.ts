@@ -30,6 +30,7 @@ export class ConsoleTail {
   constructor(pve: Pve, vm: Guest, lastLine?: string) {
     this.lastOutputAt = awakeTime(pve.clock)
     const consoles = pve.service(ConsoleService)
+    const decoder = new TextDecoder()
     const nothing = (): void => {}
     const streams: ConsoleStreams = {
       begin: () => nothing,
@@ -40,7 +41,7 @@ export class ConsoleTail {
         return nothing
       },
       write: (bytes) => {
-        let text = this.text + Buffer.from(bytes).toString('latin1')
+        let text = this.text + decoder.decode(bytes, {stream: true})
         if (lastLine !== undefined && text.includes(lastLine)) text = text.slice(0, text.indexOf(lastLine)) + lastLine
 
         this.text = text.slice(-CONSOLE_LENGTH)

@@ -111,11 +111,12 @@ export class RealGuests {
     const {consoles, store} = this.cluster.simulator.world
     const {startedAt} = store.of('guests').get(vmid)!.run!
     const tty = consoles.terminalOf(vmid, startedAt, () => new Tty(undefined, false))
+    const decoder = new TextDecoder()
     let offset = fs.statSync(this.consoleLog).size
     this.consoleReader?.close()
     this.consoleReader = fs.watch(this.consoleLog, () => {
-      const log = fs.readFileSync(this.consoleLog, 'latin1')
-      tty.write(log.slice(offset))
+      const log = fs.readFileSync(this.consoleLog)
+      tty.write(decoder.decode(log.subarray(offset), {stream: true}))
       offset = log.length
     })
   }

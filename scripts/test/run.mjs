@@ -15,6 +15,8 @@ import {filesOf, PORTABLE, ROOT} from './suites.mjs'
 const MOCHA = path.join(ROOT, 'node_modules/mocha/bin/mocha.js')
 const LONG = ['slow', 'system', 'standalone', 'wine', 'conformance', 'soak', 'load']
 const SMOKE_TAG = '@smoke'
+/** This file runs alone. If its emulated VM must share a core, systemd's own timeouts end the boot. */
+const FIRST_BOOT = 'test/system/cloud-init/first-boot.test.ts'
 /** Tests with real programs wait for half of their time: restic, for example, sleeps whenever it takes a lock. */
 const SYSTEM_JOBS = 6
 /** Tests wait for sockets and child processes, so one worker per core would leave cores idle. */
@@ -74,10 +76,14 @@ const SUITES = {
     const scaled = containing('helpers/rounds/scale.js', [...filesOf('quick'), ...filesOf('integration')])
     return mocha(['--timeout=30m', ...filesOf('slow'), ...scaled], {env: {FULL_SCALE: '1'}})
   },
-  system: () =>
-    installPrograms('--cloud-kernel') &&
-    buildImage('cloud-image.sh') &&
-    systemTests(['--timeout=30m', ...filesOf('system')]),
+  system() {
+    if (!installPrograms('--cloud-kernel') || !buildImage('cloud-image.sh')) return false
+
+    // Each of its tests needs the VMs of the previous one, and would wait for its whole timeout after a failure.
+    const hasBooted = mocha(['--bail', FIRST_BOOT], {isolated: true, jobs: 1})
+    const others = filesOf('system').filter((file) => file !== FIRST_BOOT)
+    return systemTests(['--timeout=30m', ...others]) && hasBooted
+  },
   standalone() {
     const files = [
       'test/journeys/readme.test.ts',

@@ -38,7 +38,6 @@ const FIRST = [
   // A long file that starts late leaves a core idle at the end.
   'integration/transcripts/transcripts',
   'integration/docs/pages-cluster',
-  'system/cloud-init/first-boot',
   'system/fire',
   'system/copies-restore',
   'system/copies',

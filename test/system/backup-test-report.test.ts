@@ -53,8 +53,7 @@ const LAST_TESTS = GUESTS.slice(0, 23).map(({vmid}, index) =>
   }),
 )
 
-describe('the report of a backup test in Chromium', function () {
-  this.timeout(120_000)
+describe('the report of a backup test in Chromium', () => {
   let browser: Browser
   before(async () => {
     browser = await launchChromium()

@@ -10,8 +10,7 @@ import {runCommand} from '../helpers/cli/run-command.js'
 const MIB = 2 ** 20
 
 for (const backend of ['files', 'restic']) {
-  describe(`a full backup disk with the backend ${backend}`, function () {
-    this.timeout(240_000)
+  describe(`a full backup disk with the backend ${backend}`, () => {
     let home: string
     const at = (name: string): string => path.join(home, name)
     const freeBytes = (): number => fs.statfsSync(at('disk')).bavail * fs.statfsSync(at('disk')).bsize

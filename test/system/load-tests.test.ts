@@ -17,8 +17,7 @@ import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 
 const NOBODY = 65_534
 
-describeAsRoot('Load tests of database dumps', function () {
-  this.timeout(300_000)
+describeAsRoot('Load tests of database dumps', () => {
   const docker = new TestDocker()
   const withDocker = new Programs(docker.environment)
   const withoutDocker = new Programs({...docker.environment, DOCKER_HOST: `unix://${docker.at('missing')}`})

@@ -101,8 +101,7 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
   }
 }
 
-describe('apt and dpkg', function () {
-  this.timeout(120_000)
+describe('apt and dpkg', () => {
   let packages: Packages
   beforeEach(() => {
     packages = new Packages()

@@ -54,8 +54,7 @@ describe('programs that the autopilot starts', () => {
     folder.write(`bin/${name}`, `#!/bin/bash\n${log}\n${work}\n`, 0o755)
   }
 
-  it('each program gets only its own secrets', async function () {
-    this.timeout(300_000)
+  it('each program gets only its own secrets', async () => {
     fs.mkdirSync(at('log'))
     const all = new Set([...programsInSource(), ...OTHERS])
     for (const name of all) watch(name)

@@ -7,8 +7,7 @@ import {Site} from '../helpers/autopilot/fire/site.js'
 import {removeFolder} from '../helpers/files/remove-folder.js'
 import {send} from '../helpers/resources/resource-lab.js'
 
-describe('a recovery that is killed while Proxmox VE restores a guest', function () {
-  this.timeout(300_000)
+describe('a recovery that is killed while Proxmox VE restores a guest', () => {
   const env = {PATH: process.env['PATH']}
   let folder: string
   let site: Site | undefined

@@ -15,8 +15,7 @@ import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 const REMOVE_ALL = 'docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm'
 const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}
 
-describeAsRoot('the way back to ok: Docker volumes and databases', function () {
-  this.timeout(300_000)
+describeAsRoot('the way back to ok: Docker volumes and databases', () => {
   const daemon = new TestDocker()
   let site: FolderSite
   let postgres: string

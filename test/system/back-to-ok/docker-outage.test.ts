@@ -4,8 +4,7 @@ import {alertChannel, alertsOf, statusOf, succeed} from '../../helpers/autopilot
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 
-describeAsRoot('outages of Docker', function () {
-  this.timeout(180_000)
+describeAsRoot('outages of Docker', () => {
   let docker: TestDocker
   let site: FolderSite
 

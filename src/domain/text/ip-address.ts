@@ -78,9 +78,9 @@ const PRIVATE_RANGES = new Set(['carrierGradeNat', 'linkLocal', 'loopback', 'pri
 /** True for addresses that the internet does not route. Tailscale uses the range of carrier-grade NAT. */
 export const isPrivate = ({value}: IpAddress): boolean => PRIVATE_RANGES.has(value.range())
 
-const NOT_UNICAST = ['0.0.0.0/8', '224.0.0.0/3', '::/128', '::ffff:0:0/96', 'ff00::/8'].map((text) => parseCidr(text)!)
+const NOT_UNICAST = ['0.0.0.0/8', '224.0.0.0/3', '::/128', '::ffff:0:0/96', 'ff00::/8']
 /** True for addresses that a single machine can have: not 0.0.0.0, `::`, multicast, broadcast or IPv4-mapped (`::ffff:127.0.0.1`). */
-export const isUnicast = (ip: IpAddress): boolean => !NOT_UNICAST.some((network) => contains(network, ip))
+export const isUnicast = (ip: IpAddress): boolean => !NOT_UNICAST.some((network) => contains(parseCidr(network)!, ip))
 
 /** Returns the length of an address in bits. */
 export function bitsOf(family: IpFamily): number {

@@ -15,6 +15,14 @@ function toAscii(code) {
   return code.replaceAll(/[\u0080-\uFFFF]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
+/** esbuild defines a getter for each export, and then wraps each in a second one. The shared chunk has hundreds. */
+function withDirectExports(code) {
+  return code.replace(
+    'module.exports=__toCommonJS(stdin_exports)',
+    'module.exports=Object.defineProperty(stdin_exports,"__esModule",{value:true})',
+  )
+}
+
 /** @param {readonly import('esbuild').OutputFile[]} files ES modules */
 export async function commonJs(files) {
   for (const {path: file, text} of files) {
@@ -31,7 +39,7 @@ export async function commonJs(files) {
       supported: {'dynamic-import': false},
       target: 'node20.19',
     })
-    const code = toAscii(transformed.code)
+    const code = toAscii(withDirectExports(transformed.code))
     fs.mkdirSync(path.dirname(file), {recursive: true})
     // The first line is a content hash, so that startup need not compute it. CommonJS needs an explicit strict mode.
     fs.writeFileSync(file, `//${createHash('sha256').update(code).digest('hex')}\n"use strict";${code}`)

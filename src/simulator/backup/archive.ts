@@ -29,13 +29,18 @@ export interface ArchiveTarget {
   readonly destination: Destination
 }
 
-/** Size and written bytes of a guest's volume. @throws PveError 500 if it does not exist */
+/** Size, written bytes and stamp of a guest's volume. @throws PveError 500 if it does not exist */
 export function measure(world: World, node: string, {key, size, volid}: GuestVolume): Disk {
   // vzdump reads a passed-through disk like a volume (`prepare` in PVE/VZDump/QemuServer.pm).
   if (volid.startsWith('/')) return {key, size: parseSize(size).unwrapOr(0), data: 0}
 
   const volume = findVolume(world, volid, node) ?? die(`volume '${volid}' does not exist`)
-  return {key, size: volume.size, data: writtenBytes(world, volume)}
+  return {
+    key,
+    size: volume.size,
+    data: writtenBytes(world, volume),
+    ...(volume.stamp !== undefined && {stamp: volume.stamp}),
+  }
 }
 
 /** The record of a backup made at `ctime` (epoch seconds). The caller stores it. */
@@ -70,7 +75,7 @@ export function newArchive(
       type: guest.type,
       vmid: guest.vmid,
       config: withOptions(guest.config, {lock: undefined, parent: undefined}),
-      disks: Object.fromEntries(disks.map(({key, size, data: used}) => [key, {size, used}])),
+      disks: Object.fromEntries(disks.map(({key, data: used, ...disk}) => [key, {...disk, used}])),
       ...firewallOf(world, guest),
       ...(guest.behaviour && {behaviour: guest.behaviour}),
     }),

@@ -23,6 +23,8 @@ import {loadVm} from '../qemu/vm.js'
 import {addressOf, checkVolumeAccess} from '../storage/access.js'
 import {checkActivation} from '../storage/activation.js'
 import {allocateVolume} from '../storage/allocate.js'
+import {scanImages} from '../storage/content.js'
+import {restoreStamps} from '../storage/stamps.js'
 import {writingTo} from '../storage/thin-writes.js'
 import {parseVolumeName} from '../storage/volume-name.js'
 import {createdLogLines, volumePath} from '../storage/volume-path.js'
@@ -34,6 +36,8 @@ import {localTime} from './local-time.js'
 const DATA_SPEED = 150 * MIB
 const HOLE_SPEED = 1024 * MIB
 const DECOMPRESS = dictionary<string>({gz: 'zcat', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'})
+/** The configuration that replaces the old one before the disks are restored. */
+const PLACEHOLDER = {memory: '128'}
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
@@ -165,7 +169,10 @@ async function restore(
   checkBridgeAccess(call, {...contents.config, ...overrides})
   const {volumes, writer} = await restoreDisks(call, task, {archive, path, contents, old})
   const restored = withRestoredIdentity(call, old.config, restoredConfig(call, contents, volumes, overrides))
-  const kept = [...new Set([...keptVolumes(call, old, contents), ...rescan(call, volumes)])]
+  const created = [...volumes.values()]
+  const attached = new Set(created.map(({volid}) => volid))
+  // A restored disk can have the name of a missing disk of the old configuration.
+  const kept = [...keptVolumes(call, old, contents).filter((volid) => !attached.has(volid)), ...rescan(call, attached)]
   task.log('rescan volumes...')
   world.store.of('guests').update(vmid, {
     config: kept.reduce((config, volid) => addUnused(config, volid), restored),
@@ -179,6 +186,7 @@ async function restore(
   if (pool !== undefined) moveToPool(world, pool, vmid)
   if (call.flag('live-restore')) await fillWhileRunning(call, writer, archive, contents)
 
+  restoreStamps(world, {node, config: restored}, contents, created)
   if (Number(restored['template'] ?? 0) === 1) task.log('Convert to template.')
 }
 
@@ -238,7 +246,7 @@ async function restoreDisks(
   const made = new Map<string, VolumeRecord>()
   try {
     removeReplaced(call, old, contents)
-    if (!call.flag('live-restore')) leaveIfKilled(world, task, call.vmid, {memory: '128'})
+    if (!call.flag('live-restore')) leaveIfKilled(world, task, call.vmid, PLACEHOLDER)
 
     for (const [key, disk] of Object.entries(contents.disks)) {
       const volume = makeDisk(call, contents, key, disk)
@@ -272,6 +280,8 @@ async function restoreDisks(
   } catch (error) {
     // `restore_destroy_volumes` in qemu-server runs after any error, also after a stop.
     for (const volume of made.values()) freeVolume(world, volumeKey(volume))
+
+    world.store.of('guests').update(call.vmid, {config: PLACEHOLDER, snapshots: undefined, pending: undefined})
     if (task.signal.aborted) throw error
 
     throw new PveError(500, `command '${command}' failed: ${errorText(error)}`)
@@ -360,13 +370,14 @@ function keptVolumes({world, node, vmid}: Call, old: GuestRecord, contents: Back
   )
 }
 
-/** All other disks with the VMID become unused ones too, even if no configuration named them. */
-function rescan({world, node, vmid}: Call, restored: ReadonlyMap<string, VolumeRecord>): string[] {
-  const attached = new Set([...restored.values()].map(({volid}) => volid))
-  return [...world.store.of('volumes').values()]
-    .filter((volume) => volume.vmid === vmid && volume.content === 'images' && (volume.node ?? node) === node)
-    .map(({volid}) => volid)
-    .filter((volid) => volid.includes('-disk-') && !attached.has(volid))
+/** All other disks with the VMID become unused ones too, even if no configuration named them. A cloud-init drive is deleted instead. */
+function rescan({world, node, vmid}: Call, attached: ReadonlySet<string>): string[] {
+  const others = scanImages(world, node, vmid).filter(({volid}) => !attached.has(volid))
+  for (const volume of others) {
+    if (isCloudInit(parseDrive(volume.volid))) freeVolume(world, volumeKey(volume))
+  }
+
+  return others.map(({volid}) => volid).filter((volid) => volid.includes('-disk-'))
 }
 
 /**

@@ -25,6 +25,7 @@ export interface Disk {
   /** In bytes. */
   readonly size: number
   readonly data: number
+  readonly stamp?: string
 }
 
 /** Restarts a guest that was running before the backup, and stops a VM that was only started for it. */

@@ -8,8 +8,8 @@ export interface BackupContents {
   readonly vmid: number
   /** Configuration of the guest at the time of the backup, without lock, snapshots and pending changes. */
   readonly config: GuestConfig
-  /** Size and written bytes of each saved volume, by option. */
-  readonly disks: {readonly [key: string]: {readonly size: number; readonly used: number}}
+  /** Size, written bytes and stamp of each saved volume, by option. */
+  readonly disks: {readonly [key: string]: {readonly size: number; readonly used: number; readonly stamp?: string}}
   readonly firewall?: FirewallRecord
   /** How the restored guest behaves. */
   readonly behaviour?: GuestBehaviour

@@ -338,6 +338,10 @@ export interface VolumeRecord {
   readonly file?: string
   /** Backup servers only: fingerprint of the encryption key, or `1` if it has none. */
   readonly encrypted?: string
+  /** Identifies the data on a guest's disk, because names are reused. The API never shows it. */
+  readonly stamp?: string
+  /** The stamp at the time of each snapshot, by the snapshot's name. */
+  readonly snapshotStamps?: Readonly<Record<string, string | undefined>>
   /** Contents that only the simulator knows, e.g. of a template archive or a backup. */
   readonly inside?: Json
 }

@@ -16,6 +16,7 @@ import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {hasPath} from '../storage/node-paths.js'
+import {restoreStamps} from '../storage/stamps.js'
 import {writingTo} from '../storage/thin-writes.js'
 import {parseVolumeName} from '../storage/volume-name.js'
 import {findVolume, hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
@@ -264,6 +265,11 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       if (type === 'bind' && !hasPath(world, node, volume)) die(`directory '${volume}' does not exist`)
     }
 
+    // A passed volume of the overwritten container has just been deleted with it.
+    for (const [, {type, volume}] of mountPoints(created.config)) {
+      if (type === 'volume' && !findVolume(world, volume, node)) die(`volume '${volume}' does not exist`)
+    }
+
     const hasRoom = mountPoints(created.config).every(([key, {size = 0}]) => size === 0 || sizes(key) <= size)
     const config = finishConfig(call, task, plan, {archive, hasRoom}, recovered, created.config)
     await writer.sleep(seconds)
@@ -276,6 +282,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       config: recovered ? withRestoredIdentity(call, old?.config ?? {}, config) : withNewIdentity(world, config),
       behaviour: {shutdownSeconds: SHUTDOWN_SECONDS, ...(system && {system})},
     })
+    if (recovered) restoreStamps(world, {node, config}, recovered.contents, volumes)
     if (recovered?.contents.firewall) world.store.of('firewall').put(`lxc/${vmid}`, recovered.contents.firewall)
     if (plan.pool !== undefined) addToPool(world, plan.pool, vmid)
   } catch (error) {

@@ -7,6 +7,7 @@ import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {scanImages} from '../storage/content.js'
 import {storageType} from '../storage/types.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
 import {pathOf} from '../storage/volume-path.js'
@@ -125,10 +126,7 @@ function volumesToFree(world: World, guest: GuestRecord, unreferenced: boolean):
   }
 
   if (unreferenced) {
-    for (const [key, volume] of world.store.of('volumes').entries()) {
-      const isHere = volume.node === undefined || volume.node === guest.node
-      if (volume.vmid === guest.vmid && volume.content === 'images' && isHere) named.set(key, volume)
-    }
+    for (const volume of scanImages(world, guest.node, guest.vmid)) named.set(volumeKey(volume), volume)
   }
 
   return [...named.values()]

@@ -16,6 +16,7 @@ import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {allocateVolume} from '../storage/allocate.js'
+import {rewindStamps, saveStamps} from '../storage/stamps.js'
 import {checkForeignSnapshot} from '../storage/stray-snapshots.js'
 import {storageType, type Feature} from '../storage/types.js'
 import {splitVolid} from '../storage/volume-name.js'
@@ -86,6 +87,7 @@ export function createSnapshot(call: Call): string {
       const machine = `pc-i440fx-${qemuVersion(world).split('.').slice(0, 2).join('.')}+pve0`
       const extra: GuestConfig = state ? {vmstate: state.volid, runningmachine: machine} : {}
       updateVm(world, now, addSnapshot(now, name, facts, extra), task.upid)
+      saveStamps(world, now, name)
     } catch (error) {
       if (state) freeVolume(world, volumeKey(state))
 
@@ -223,6 +225,7 @@ export function rollbackSnapshot(call: Call): string {
       const guest = loadVm(world, node, vmid)
       const next = withOptions(rolledBack(guest, name), {lock: null, vmstate: null, runningmachine: null})
       updateVm(world, guest, {config: next, pending: undefined, forcedDeletions: undefined, ...systemAt(guest, name)})
+      rewindStamps(world, {node, config: next}, name)
     } catch (error) {
       unlock(world, node, vmid, 'rollback')
       throw error

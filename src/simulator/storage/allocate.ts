@@ -1,3 +1,4 @@
+import {randomUUID} from 'node:crypto'
 import {die, type Json} from '../kernel/pve-error.js'
 import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -72,6 +73,7 @@ export function allocateVolume(world: World, request: Allocation): VolumeRecord 
     used,
     ctime: world.clock.now(),
     vmid,
+    stamp: randomUUID(),
     ...(base && storage.type !== 'btrfs' && {parent: base.volid}),
     ...(request.inside !== undefined && {inside: request.inside}),
   }

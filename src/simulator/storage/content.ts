@@ -5,11 +5,12 @@ import type {Json} from '../kernel/pve-error.js'
 import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 import {addressOf, mayAccessVolume} from './access.js'
+import {isActiveOn} from './activation.js'
 import {imageIn} from './cloud-images.js'
 import {isLvm, storageType} from './types.js'
 import {parseVolumeName} from './volume-name.js'
 import {linkedBase} from './volume-path.js'
-import {guestSize, volumesOn} from './volumes.js'
+import {guestSize, isGuestDisk, volumesOn} from './volumes.js'
 
 type Entry = {[key: string]: Json}
 
@@ -19,11 +20,24 @@ const VERIFICATION_BYTES = 72
 
 /** The present content type of a volume: disks belong to VMs, unless their owner is a container. */
 function contentOf(world: World, volume: VolumeRecord): string {
-  if (volume.content !== 'images' && volume.content !== 'rootdir') return volume.content
+  if (!isGuestDisk(volume)) return volume.content
 
   const owner = volume.vmid === undefined ? undefined : world.store.of('guests').get(volume.vmid)
-  if (!owner) return volume.content
-  return owner.type === 'lxc' ? 'rootdir' : 'images'
+  return owner?.type === 'lxc' ? 'rootdir' : 'images'
+}
+
+function enabledContent({config}: StorageRecord): string[] {
+  return String(config['content'] ?? '')
+    .split(',')
+    .map(broadContentType)
+}
+
+/** The disks with a VMID that a node finds on its active storages for VMs, even if a container has left them. */
+export function scanImages(world: World, node: string, vmid: number): VolumeRecord[] {
+  return [...world.store.of('storages').values()]
+    .filter((storage) => isActiveOn(storage, node) && enabledContent(storage).includes('images'))
+    .flatMap((storage) => volumesOn(world, storage, node))
+    .filter((volume) => volume.vmid === vmid && isGuestDisk(volume))
 }
 
 /**
@@ -47,9 +61,7 @@ export function listContent(
     }))
   }
 
-  const enabled = String(storage.config['content'] ?? '')
-    .split(',')
-    .map(broadContentType)
+  const enabled = enabledContent(storage)
   return volumesOn(call.world, storage, call.node)
     .map((volume) => ({volume, kind: contentOf(call.world, volume)}))
     .filter(({kind}) => enabled.includes(kind) && (content === undefined || kind === content))
@@ -112,8 +124,7 @@ function imageFacts(storage: StorageRecord, volume: VolumeRecord): Entry {
 
 /** The reply about a single volume. Files that are not disks are measured in whole sectors and blocks, like `qemu-img` does. */
 export function volumeFacts(storage: StorageRecord, volume: VolumeRecord, path: string): Entry {
-  const isDisk = volume.content === 'images' || volume.content === 'rootdir'
-  if (isDisk) {
+  if (isGuestDisk(volume)) {
     const parent = storageType(storage.type).layout === 'file' ? linkedBase(volume) : undefined
     return {path, size: volume.size, used: volume.used, format: volume.format, ...(parent !== undefined && {parent})}
   }

@@ -104,9 +104,14 @@ export function linkedClonesOf(world: World, base: VolumeRecord): readonly Volum
   )
 }
 
+/** True for a disk of a VM or container. A storage does not know for which of the two it was made. */
+export function isGuestDisk({content}: Pick<VolumeRecord, 'content'>): boolean {
+  return content === 'images' || content === 'rootdir'
+}
+
 /** Size of a volume in bytes, as a guest sees it. Files that are not disks (ISO images) are measured in whole sectors. */
 export function guestSize({content, size}: Pick<VolumeRecord, 'content' | 'size'>): number {
-  return content === 'images' || content === 'rootdir' ? size : Math.ceil(size / 512) * 512
+  return isGuestDisk({content}) ? size : Math.ceil(size / 512) * 512
 }
 
 /**

@@ -18,6 +18,7 @@ import {readableOptions} from '../../lxc/access.js'
 import {mountPoints} from '../../lxc/mount-points.js'
 import {halt, startContainer} from '../../lxc/power.js'
 import {hasFeature} from '../../lxc/volumes.js'
+import {rewindStamps, saveStamps} from '../../storage/stamps.js'
 import {checkForeignSnapshot} from '../../storage/stray-snapshots.js'
 import {storageConfig} from '../../storage/volumes.js'
 import {systemAt} from '../../system/disk.js'
@@ -45,6 +46,7 @@ export const lxcSnapshotRoutes: Routes = {
           await task.sleep(SNAPSHOT_SECONDS)
           const facts = {snaptime: world.clock.now(), ...(description !== undefined && {description})}
           world.store.of('guests').update(vmid, addSnapshot(loadGuest(world, 'lxc', node, vmid), name, facts))
+          saveStamps(world, guest, name)
         } catch (error) {
           setOptions(world, vmid, {lock: undefined})
           throw error
@@ -109,7 +111,9 @@ export const lxcSnapshotRoutes: Routes = {
         setOptions(world, vmid, {lock: 'rollback'})
         await task.sleep(SNAPSHOT_SECONDS)
         const {pending: _pending, ...current} = loadGuest(world, 'lxc', node, vmid)
-        world.store.of('guests').put(vmid, {...current, ...systemAt(current, name), config: rolledBack(current, name)})
+        const config = rolledBack(current, name)
+        world.store.of('guests').put(vmid, {...current, ...systemAt(current, name), config})
+        rewindStamps(world, {node, config}, name)
       })
       if (call.flag('start')) await startContainer(world, node, vmid, task)
     })

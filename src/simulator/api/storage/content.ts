@@ -57,6 +57,7 @@ export const storageContentRoutes: Routes = {
   [`GET ${ROOT}/{volume}`](call) {
     const address = pathVolume(call)
     checkVolumeAccess(call, address)
+    checkActivation(address.storage, call.node)
     const parsed = parseVolumeName(address.storage, address.volname)
     const volume = findVolume(call.world, address.volid, call.node)
     if (!volume) return die(`volume_size_info on '${address.volid}' failed - no format`)

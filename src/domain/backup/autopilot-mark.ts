@@ -26,6 +26,11 @@ export function isByAutopilot(notes: string | undefined): boolean {
   return markIn(notes) !== null
 }
 
+/** Returns the notes of a backup without the autopilot's mark. */
+export function withoutMark(notes: string): string {
+  return notes.replace(MARK, '')
+}
+
 /** An upload keeps its notes, but a mark in them is from the autopilot of another server. */
 function markIn(notes = ''): RegExpExecArray | null {
   return hasUploadMark(notes) ? null : MARK.exec(notes)

@@ -18,14 +18,13 @@ import {
   type StorageAccess,
   listingWarning,
 } from '../../domain/cluster/stalled.js'
-import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import type {VolumeFile} from '../../domain/file/file.js'
 import {groupBy} from '../../domain/group-by.js'
-import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {findGuestsByName, vmidIn, type Guest} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
-import {isNameUnknown, namelessHint} from '../../domain/guest/nameless.js'
+import {namelessHint} from '../../domain/guest/nameless.js'
 import {guestsOfJob} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -38,6 +37,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
+import {backupsOf, ownersInNotes, type Owner} from './owners.js'
 
 const PARALLEL = 4
 
@@ -46,12 +46,6 @@ export interface BackupPlaces extends StorageAccess {
   readonly node?: string
   /** Lets a search or a prune continue without a skipped storage, and receives the warning. By default, they fail. */
   readonly onSkipped?: (warning: Prose) => Promise<void>
-}
-
-/** The guest that a backup belongs to, which may have been deleted. */
-export interface Owner {
-  readonly vmid: number
-  readonly type?: GuestType
 }
 
 /** A storage that could not be listed. */
@@ -147,7 +141,7 @@ export class BackupInventoryService extends Service {
         }
 
         const listed = notesIn === undefined ? undefined : yield* this.list(notesIn)
-        const noted = ownersInNotes(listed?.backups ?? [], name, guests)
+        const noted = await ownersInNotes(this.pve, listed?.backups ?? [], name)
         const skipped = listed?.unseen.find(({isSkipped}) => isSkipped)
         if (noted.length === 0) return err(skipped === undefined ? noGuest(name, guests) : skippedBackups(skipped))
 
@@ -191,7 +185,8 @@ export class BackupInventoryService extends Service {
       const {backups, unseen} = yield* await this.collect(resources, places, owner === undefined ? undefined : [owner])
       yield* await acceptSkipped(unseen, places)
 
-      const candidates = owner === undefined ? namedInNotes(backups, reference.guest) : backups
+      const owners = owner === undefined ? await ownersInNotes(this.pve, backups, reference.guest) : [owner]
+      const candidates = backupsOf(backups, owners)
       yield* sameOwner(candidates, reference.guest)
 
       const nameless = owner === undefined ? namelessHint(resources.guests, undefined) : undefined
@@ -218,7 +213,7 @@ export class BackupInventoryService extends Service {
     places: BackupPlaces,
   ): Promise<Result<never, Failure>> {
     const all = (await this.collect(resources, places, undefined)).map(({backups}) => backups).unwrapOr([])
-    const [newest] = namedInNotes(all, name)
+    const newest = backupsOf(all, await ownersInNotes(this.pve, all, name)).find(({safetyCopy}) => !safetyCopy)
     if (newest === undefined) return err(missing)
     return err({
       ...missing,
@@ -245,8 +240,7 @@ export class BackupInventoryService extends Service {
     })
     if (failures[0] !== undefined && placed.value.requested.length === 1) return err(failures[0])
 
-    const desired =
-      owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))
+    const desired = owners === undefined ? backups : backupsOf(backups, owners)
     return ok({backups: desired, unseen: [...placed.value.unseen, ...unseen]})
   }
 
@@ -377,11 +371,6 @@ function hiddenBackups(storage: string, cause: Failure): Failure {
   return failure('permission', `this login needs ${privileges} to see the backups (${cause.message})`)
 }
 
-/** True if a backup has the guest's VMID and, where both are known, the same type. */
-export function isBackupOf(backup: Backup, {type, vmid}: Owner): boolean {
-  return backup.vmid === vmid && (type === undefined || backup.type === undefined || backup.type === type)
-}
-
 export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'node' | 'shared' | 'storage'>): Backup {
   return {
     ...row,
@@ -465,7 +454,8 @@ function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | und
 }
 
 function sameOwner(backups: readonly Backup[], name: string): Result<void, Failure> {
-  const owners = [...new Map(backups.map((backup) => [`${backup.type ?? ''}/${backup.vmid ?? ''}`, backup])).values()]
+  const byOwner = groupBy(backups, ({type, vmid}) => `${type ?? ''}/${vmid ?? ''}`)
+  const owners = [...byOwner.values()].map(([newest]) => newest!)
   if (owners.length < 2) return ok(undefined)
   return fail('ambiguous-name', `there are backups of several guests named "${name}"`, {
     hint: `Use the volume ID of a backup. Newest backups: ${owners.map(({volume}) => volume).join(', ')}`,
@@ -497,17 +487,4 @@ function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Fai
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,
     {hint: prose`To see the state of the nodes: ${homelab`proxmox cluster status`}`, details: {unseen}},
   )
-}
-
-/** The guests that have a name according to their backups, except those that are now listed under another name. */
-function ownersInNotes(backups: readonly Backup[], name: string, guests: readonly Guest[]): Owner[] {
-  const owned = namedInNotes(backups, name).filter(
-    (backup) => !guests.some((guest) => isBackupOf(backup, guest) && !isNameUnknown(guest)),
-  )
-  return compact(owned.map(({type, vmid}) => vmid !== undefined && defined({type, vmid})))
-}
-
-/** The backups whose notes start with a guest's name, as the default notes of a job do. */
-function namedInNotes(backups: readonly Backup[], name: string): Backup[] {
-  return backups.filter(({notes}) => notes?.split('\n')[0]?.trim() === name)
 }

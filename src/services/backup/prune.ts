@@ -24,7 +24,8 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {BackupChangeService} from './change.js'
-import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces, type Owner} from './find.js'
+import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces} from './find.js'
+import type {Owner} from './owners.js'
 
 interface PruneRequest {
   readonly places: BackupPlaces

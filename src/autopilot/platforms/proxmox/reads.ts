@@ -15,13 +15,8 @@ import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {Visibility} from '../../../services/access/visibility.js'
-import {
-  BackupInventoryService,
-  isBackupOf,
-  type BackupInventory,
-  type BackupPlaces,
-  type Owner,
-} from '../../../services/backup/find.js'
+import {BackupInventoryService, type BackupInventory, type BackupPlaces} from '../../../services/backup/find.js'
+import {isBackupOf, type Owner} from '../../../services/backup/owners.js'
 import {GuestService, resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {StorageCheck} from '../../../services/storage/check.js'

@@ -12,7 +12,7 @@ import type {Component} from '../core/settings/component.js'
 import {isUnreachableFailure, newRunId} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
-import type {FindingDraft, Label, Receipt} from '../core/state/catalog-records.js'
+import type {Backup, FindingDraft, Label, Receipt} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import type {ServiceResult} from './backup.js'
 import {targetStatus} from './catalog/target-status.js'
@@ -143,8 +143,8 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle (the backup of the configuration), unless the destination has an intact, identical one. A
- * Proxmox cluster gets a new bundle at least daily.
+ * Stores a recovery bundle (the backup of the configuration), unless the destination's newest is intact and identical.
+ * A Proxmox cluster gets a new bundle at least daily.
  * Fails with `not-supported` if this installation stores no bundles, and with `refused` if guests have vanished from
  * the cluster. Also fails if the bundle cannot be created or stored.
  */
@@ -165,7 +165,9 @@ export function ensureBundle(
     const {destination, foreign} = yield* scanTarget(autopilot, target)
     const current = (): Receipt | undefined => {
       const newest = newestIntact(autopilot, target)
-      const isSame = newest?.components?.some(({identity, name}) => name === CONTENTS && identity === digest)
+      if (newest === undefined || isSuperseded(newest, foreign, timing.now())) return undefined
+
+      const isSame = newest.components?.some(({identity, name}) => name === CONTENTS && identity === digest)
       return isSame === true && !isForced && !isExportDue(autopilot, target) ? newest : undefined
     }
 
@@ -200,6 +202,14 @@ export function ensureBundle(
         BUNDLE_CHECK.set(state, target.name, isLostGuests(failed) ? 'kept' : 'failed')
       }
     })
+}
+
+/**
+ * True if another installation has stored a newer bundle, such as a laptop on which the recovery kit was tried. A
+ * recovery would use its settings. A bundle with a date in the future does not count, because no new one would be newer.
+ */
+function isSuperseded(own: Receipt, foreign: readonly Backup[], now: number): boolean {
+  return foreign.some(({state, time}) => state !== 'damaged' && time > own.time && time <= now)
 }
 
 /**

@@ -71,6 +71,22 @@ describe('the recovery bundle and the kit', () => {
     expect((await run('status')).stderr).not.to.contain('recovery')
   })
 
+  it('stores its bundle again, once, after a trial of the kit has stored a newer one', async () => {
+    await run('backup run')
+    await run('recovery-kit --yes --to kit.yaml')
+    await run(`recover --kit kit.yaml --yes --map folder:${at('photos')}=${at('trial')}`, 0, 'new')
+    await run('backup run', 0, 'new')
+    await run('backup run')
+    const stored = archives('main')
+    await run('backup run')
+    expect(archives('main')).to.deep.equal(stored)
+
+    for (const name of ['old', 'new', 'photos', 'trial']) fs.rmSync(at(name), {recursive: true})
+
+    await run('recover --kit kit.yaml --yes', 0, 'replacement')
+    expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')
+  })
+
   it('stores the first bundle before the first backup starts', async () => {
     const photos = {
       name: 'photos',

@@ -10,11 +10,12 @@ const MAX_VALUES = 12
 export interface SourceSuggestion {
   /** `FILE:LINE` */
   readonly place: string
-  /** The words after `homelab`. A template with conditions gives one suggestion for each of their outcomes. */
+  readonly tag: 'homelab' | 'runOn'
+  /** The words in the tag. A template with conditions gives one suggestion for each of their outcomes. */
   readonly words: readonly string[]
 }
 
-/** Finds every use of the tag `homelab` in src, and evaluates its values as far as their types and constants allow. */
+/** Finds every use of the tags `homelab` and `runOn` in src, and evaluates its values as far as types and constants allow. */
 export function suggestionsInSource(): SourceSuggestion[] {
   const host = {...ts.sys, onUnRecoverableConfigFileDiagnostic() {}}
   const {fileNames, options} = ts.getParsedCommandLineOfConfigFile(path.resolve('tsconfig.json'), {}, host)!
@@ -64,14 +65,18 @@ export function suggestionsInSource(): SourceSuggestion[] {
 
   function visit(node: ts.Node): void {
     ts.forEachChild(node, visit)
-    if (!ts.isTaggedTemplateExpression(node) || node.tag.getText() !== 'homelab') return
+    if (!ts.isTaggedTemplateExpression(node)) return
+
+    const [tag] = node.tag.getText().split('(')
+    if (tag !== 'homelab' && tag !== 'runOn') return
 
     const source = node.getSourceFile()
     const place = `${path.relative('.', source.fileName)}:${source.getLineAndCharacterOfPosition(node.getStart()).line + 1}`
-    const commands = textsOf(node.template).flatMap((text) => text.split(/ (?:&&|\|) homelab /))
+    const separator = tag === 'homelab' ? / (?:&&|\|) homelab / : / (?:&&|\|) /
+    const commands = textsOf(node.template).flatMap((text) => text.split(separator))
     for (const command of new Set(commands)) {
       const [own = ''] = `${command} `.split(/ (?:--|&&|[|<>]+) /)
-      found.push({place, words: own.split(' ').filter(Boolean)})
+      found.push({place, tag, words: own.split(' ').filter(Boolean)})
     }
   }
 

@@ -3,6 +3,10 @@ import {expect} from 'chai'
 import {allCommands} from '../helpers/cli/run-command.js'
 import {suggestionsInSource, WORD, WORDS, type SourceSuggestion} from './suggested-words.js'
 
+const SKIPS_QUESTION = / (?:--yes|-y)\b/
+const RAW_DELETION = /^proxmox api delete (?!\S+\/certificates\/|.* --help$)/
+const NATIVE_DELETION = /^\S+ (?:destroy|free|vol-delete|undefine|volume rm)\b/
+
 /** True if the words can begin with a command's name. */
 function startsWith(words: readonly string[], name: readonly string[]): boolean {
   const [word, ...rest] = words
@@ -35,11 +39,27 @@ describe('the commands that the source suggests', () => {
 
   const refusedBy = (available: readonly Command.Loadable[]): string[] =>
     suggestions
+      .filter(({tag}) => tag === 'homelab')
       .filter(({words}) => words[0] !== '--version' && !available.some((command) => accepts(command, words)))
       .map(({place, words}) => `${place}: ${words.join(' ')}`)
 
   it('every suggestion names a command and flags that exist', () => {
     expect(refusedBy(commands)).to.deep.equal([])
+  })
+
+  const filesWith = (wanted: SourceSuggestion['tag'], pattern: RegExp): string[] =>
+    suggestions
+      .filter(({tag, words}) => tag === wanted && pattern.test(words.join(' ')))
+      .map(({place}) => place.replace(/:\d+$/, ''))
+
+  it('no suggestion skips a confirmation', () => {
+    expect(filesWith('homelab', SKIPS_QUESTION)).to.deep.equal([])
+  })
+
+  it('no suggestion deletes a guest or a volume with a command that never asks', () => {
+    expect(filesWith('homelab', RAW_DELETION)).to.deep.equal([])
+    // The log of the killed task proves that its volume is an incomplete copy, and the login could not delete it.
+    expect(filesWith('runOn', NATIVE_DELETION)).to.deep.equal(['src/services/storage/killed-task.ts'])
   })
 
   it('a renamed flag is found in the suggestions', () => {

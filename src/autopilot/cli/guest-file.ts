@@ -37,7 +37,7 @@ export async function restoreGuestFile(context: RestoreCommand, backup: Backup, 
     homelab`autopilot restore ${service.name} --backup ${backup.id} ${from} --as ${vm}`,
     homelab`proxmox vm start ${vm} --wait-for agent ${contextFlag(context)}`,
     homelab`proxmox vm file pull ${vm} ${source} ${target} ${contextFlag(context)}`,
-    homelab`proxmox vm delete ${vm} --force --yes ${contextFlag(context)}`,
+    homelab`proxmox vm delete ${vm} --force ${contextFlag(context)}`,
   ]
   return command.fail(
     'usage',

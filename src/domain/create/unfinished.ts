@@ -62,7 +62,7 @@ export function adoptsVolume(vmid: number, settings: Config): boolean {
 /** Tells the user how to finish or remove an unfinished guest. */
 export function finishHint(guest: GuestOnNode & {readonly status?: string}): Prose {
   const force = guest.status === 'running' ? ['--force'] : []
-  const removal = homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} ${force} --yes`
+  const removal = homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} ${force}`
   return prose`To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
@@ -112,7 +112,7 @@ export function checkUserDataResumable(
 export function otherSource(guest: GuestOnNode, {template}: Unfinished): Failure {
   const source = template.length === 0 ? 'is not a clone' : `was cloned from ${template.at(-1)}`
   return failure('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node} from this source: it ${source}`, {
-    hint: prose`Use its original source, or remove it and try again: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} --yes`}`,
+    hint: prose`Use its original source, or remove it and try again: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid}`}`,
     details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
   })
 }

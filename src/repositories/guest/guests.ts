@@ -2,9 +2,17 @@ import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {guestLabel, guestNoun, parseTags, type Guest, type GuestStatus, type GuestType} from '../../domain/guest.js'
+import {
+  commandTopic,
+  guestLabel,
+  guestNoun,
+  parseTags,
+  type Guest,
+  type GuestStatus,
+  type GuestType,
+} from '../../domain/guest.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/current-status.js'
-import {prose, runOn} from '../../domain/text/advice.js'
+import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {Secret} from '../../domain/text/secret.js'
 import {isNotStarted} from '../failure.js'
 import {
@@ -150,7 +158,7 @@ export class GuestRepository extends GuestApi {
       source.type === 'lxc' && isNotStarted(failed)
         ? {
             ...failed,
-            hint: prose`${guestLabel(source)} and the new container ${options.newid} are still locked. On node ${source.node}: ${runOn('node', source.node)`pct unlock ${source.vmid} && pct unlock ${options.newid} && pct destroy ${options.newid}`}`,
+            hint: prose`${guestLabel(source)} and the new container ${options.newid} are still locked. On node ${source.node}: ${runOn('node', source.node)`pct unlock ${source.vmid} && pct unlock ${options.newid}`}. Then delete the new container: ${homelab`proxmox lxc delete ${options.newid}`}`,
           }
         : failed,
     )
@@ -263,6 +271,6 @@ function leftLocked(failed: Failure, guest: GuestRef, replaces: boolean): Failur
   const tool = type === 'qemu' ? 'qm' : 'pct'
   const hint = replaces
     ? prose`${guestLabel(guest)} is unchanged, but still locked. On node ${node}: ${runOn('node', node)`${tool} unlock ${vmid}`}`
-    : prose`An empty, locked guest is left at VMID ${vmid}. To remove it, on node ${node}: ${runOn('node', node)`${tool} unlock ${vmid} && ${tool} destroy ${vmid}`}`
+    : prose`An empty, locked guest is left at VMID ${vmid}. To unlock it, on node ${node}: ${runOn('node', node)`${tool} unlock ${vmid}`}. Then delete it: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`
   return {...failed, ...(!replaces && {kind: 'vmid-conflict'}), hint, details: {...failed.details, vmid, node}}
 }

@@ -46,7 +46,7 @@ export async function withLeftovers(
     at === undefined
       ? [
           !wasKilled(failed) && 'Nothing was left behind',
-          prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`}`,
+          prose`An incomplete ${noun} ${vmid} was left behind. To delete it: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`,
         ]
       : [`The ${noun} ${vmid} was deleted`, `The ${noun} ${vmid} is stopped, and may be incomplete`]
   const state = gone ? ifGone : ifLeft

@@ -553,7 +553,7 @@ function mayBeOutdated({kind}: Failure): boolean {
 }
 
 function removal({type, vmid}: FreshGuest): Prose {
-  return homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`
+  return homelab`proxmox ${commandTopic(type)} delete ${vmid}`
 }
 
 function failureDetails({name, node, vmid}: FreshGuest, {at, cause, done}: BrokenCreation): FailureDetails {

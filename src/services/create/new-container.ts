@@ -141,7 +141,7 @@ function storedImageWarning(reference: string, volume: string, node: string): Pr
   const [storage = ''] = volume.split(':')
   const image = `oci:${reference}`
   const pull = inSequence(
-    homelab`proxmox template delete ${volume} --node ${node} --yes`,
+    homelab`proxmox template delete ${volume} --node ${node}`,
     homelab`proxmox template download ${image} --node ${node} --storage ${storage}`,
   )
   return prose`reusing the stored image of ${reference}, which may be outdated. To pull it again for new containers: ${pull}`

@@ -66,10 +66,7 @@ export class TestGuestRemoval extends Service {
         const {notes, steps} = await pve.service(KilledTaskCleanup).clean(upid)
         for (const note of notes) waitOptions.onWarning?.(note)
         if (steps.length > 0) {
-          const cleanup = sentences(
-            ...steps,
-            prose`Then run: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --yes`}`,
-          )
+          const cleanup = sentences(...steps, prose`Then run: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`)
           return fail('refused', 'this login cannot remove what its killed restore has left', {hint: cleanup, cleanup})
         }
       }

@@ -85,7 +85,7 @@ export class KilledTaskCleanup extends Service {
 
       const wasLocked = yield* this.#unlock(guest, kind.lock, remains)
       if (wasLocked && kind.createsGuest) {
-        const remove = homelab`proxmox ${commandTopic(type)} delete ${guest.vmid} --yes`
+        const remove = homelab`proxmox ${commandTopic(type)} delete ${guest.vmid}`
         remains.steps.push(prose`To delete the incomplete ${guestLabel(guest)}: ${remove}`)
       }
 

@@ -113,7 +113,7 @@ export class TemplateReplacement extends Service {
     const details = {...cause.details, cause: cause.kind, vmid: old.vmid, newVmid: vmid, node}
     const isOpen = ['interrupted', 'terminated', 'timeout', 'outcome-unknown'].includes(cause.kind)
     const left = `the new template, VM ${vmid} on ${node} exists next to the old one, VM ${old.vmid}`
-    const hint = prose`To compare them: ${homelab`proxmox template list`}; to remove one: ${homelab`proxmox vm delete ${vmid} --yes`}`
+    const hint = prose`To compare them: ${homelab`proxmox template list`}; to remove one: ${homelab`proxmox vm delete ${vmid}`}`
     if (isOpen) return {...cause, message: `${left}: ${cause.message}`, hint, details}
 
     const what = `removal of VM ${vmid}`

@@ -33,7 +33,7 @@ describe('following the hints of a failed restore', () => {
     const commands = hint.split(/\. (?=[A-Z])|\n| && /).flatMap((sentence) => /homelab (.*)/.exec(sentence)?.[1] ?? [])
     expect(commands, hint).not.to.have.length(0)
     for (const command of commands) {
-      const asks = / (?:delete|restore) /.test(command) && !command.includes('--yes')
+      const asks = / (?:delete|restore) /.test(command)
       await run(command.replaceAll("'", '') + (asks ? ' --yes' : ''))
     }
   }

@@ -88,7 +88,10 @@ describe('everyday tasks for one guest', () => {
     const vmids = () => [...cluster.simulator.world.store.of('guests').entries()].map(([vmid]) => vmid)
     const before = vmids()
     const {error} = await run('autopilot restore db --path /etc/app.conf', EXIT_CODES.usage)
-    for (const line of error.hint.split('\n').slice(1)) await run(line.trim().replace('homelab ', ''))
+    for (const line of error.hint.split('\n').slice(1)) {
+      const command = line.trim().replace('homelab ', '')
+      await run(command.includes(' delete ') ? `${command} --yes` : command)
+    }
 
     expect(fs.readFileSync(path.join(work, 'app.conf'))).to.deep.equal(CONTENT)
     expect(vmids()).to.deep.equal(before)

@@ -355,7 +355,7 @@ for (const pveVersion of RELEASES) {
       const {exitCode, result} = await backup('restore', volume, '--as', 'broken')
       expect(exitCode).to.equal(7)
       expect(result.error.details).to.include({leftBehind: true})
-      expect(result.error.hint).to.contain(`homelab proxmox vm delete ${result.error.details.vmid} --yes`)
+      expect(result.error.hint).to.contain(`homelab proxmox vm delete ${result.error.details.vmid}`)
     })
 
     it('restores from a backup server, also while the VM runs', async () => {

@@ -152,7 +152,7 @@ describe('a pipeline', () => {
         return true
       })
       const {stderr} = await running
-      expect(stderr).to.match(/web \(VM \d+\) remains on pve\d. To remove it: homelab proxmox vm delete \d+ --yes/)
+      expect(stderr).to.match(/web \(VM \d+\) remains on pve\d. To remove it: homelab proxmox vm delete \d+/)
     })
 
     it('stops a clone that is interrupted', async () => {

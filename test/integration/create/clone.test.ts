@@ -127,7 +127,7 @@ for (const pveVersion of RELEASES) {
       const {exitCode, result} = await run('lxc', 'clone', 'proxy', 'copy', '--vmid', '300')
       expect(exitCode).to.equal(7)
       expect(result.error.hint).to.equal(
-        'proxy (container 201) and the new container 300 are still locked. On node pve2: pct unlock 201 && pct unlock 300 && pct destroy 300',
+        'proxy (container 201) and the new container 300 are still locked. On node pve2: pct unlock 201 && pct unlock 300. Then delete the new container: homelab proxmox lxc delete 300',
       )
     })
 

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {planGuests} from '../../../src/services/create/create.js'
 import {VMS} from '../../../src/services/create/vm.js'
+import {setOptions} from '../../../src/simulator/guest/guests.js'
 import {vmRequest} from '../../helpers/guests/vm-request.js'
 import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 
@@ -168,7 +169,7 @@ describe('vm create on a cluster', () => {
     const {exitCode, json, stderr} = await create('blank', '--empty', '--storage', 'nas', '--node', 'pve1')
     expect(exitCode, JSON.stringify(json())).to.equal(0)
     expect(stderr).to.match(
-      /^warning: An empty, locked guest is left at VMID (\d+)\. .* on node pve1: qm unlock \1 && qm destroy \1$/m,
+      /^warning: An empty, locked guest is left at VMID (\d+)\. .* on node pve1: qm unlock \1\. Then delete it: homelab proxmox vm delete \1$/m,
     )
     await cluster.simulator.faults.add({kind: 'worker-fail', type: 'qmcreate'})
     const refused = await create('other', '--empty', '--storage', 'nas', '--node', 'pve1', '--vmid', '150')
@@ -176,7 +177,12 @@ describe('vm create on a cluster', () => {
     expect(refused.json().error.message).to.equal(
       'Cannot create other (VM 150): got no worker upid - start worker failed',
     )
-    expect(refused.json().error.hint).to.contain('on node pve1: qm unlock 150 && qm destroy 150')
+    expect(refused.json().error.hint).to.contain(
+      'on node pve1: qm unlock 150. Then delete it: homelab proxmox vm delete 150',
+    )
+
+    setOptions(cluster.simulator.world, 150, {lock: undefined})
+    expect((await cluster.run(['proxmox', 'vm', 'delete', '150', '--yes'])).exitCode).to.equal(0)
   })
 
   /** The services of one process among many: in one process, output could not be told apart. */

@@ -45,6 +45,20 @@ for (const pveVersion of RELEASES) {
       expect(stores().of('replication').has('201-0')).to.equal(false)
     })
 
+    for (const [noun, vmid] of [
+      ['vm', 100],
+      ['lxc', 200],
+    ] as const) {
+      it(`${noun} delete asks even with --force, and names the unused disks that it would erase`, async () => {
+        const volume = `local-lvm:vm-${vmid}-disk-7`
+        option(vmid, {unused0: volume})
+        const {exitCode, stderr} = await cluster.run(['proxmox', noun, 'delete', String(vmid), '--force'])
+        expect(exitCode).to.equal(2)
+        expect(stderr).to.contain(`unused0: ${volume}`)
+        expect(onlyGets()).to.equal(true)
+      })
+    }
+
     it('refuses a selector that excludes an unknown node', async () => {
       for (const command of [
         ['vm', 'delete'],

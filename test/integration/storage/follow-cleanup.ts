@@ -15,7 +15,7 @@ export async function followCleanup(lab: ThinPoolLab, output: string): Promise<v
     const [verb, subject = ''] = line.split(' ')
     if (verb === 'unlock') setOptions(world, Number(subject), {lock: undefined})
     if (verb === 'free') freeVolume(world, volumeKey(findVolume(world, subject, node)!))
-    if (subject === 'delete' || subject === 'restore') await lab.expectExit(0, `${line.replace(' --yes', '')} --yes`)
+    if (subject === 'delete' || subject === 'restore') await lab.expectExit(0, `${line} --yes`)
   }
 
   const guests = [...world.store.of('guests').values()]

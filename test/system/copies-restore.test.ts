@@ -150,7 +150,8 @@ describe('copies', () => {
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['cloud', 'usb'])
     fs.rmSync(lab.at('main'), {recursive: true})
     const {stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('restored'))
-    expect([stderr, lab.difference(lab.at('restored'))]).to.deep.equal(['warning: using the copy in usb\n', ''])
+    expect(stderr).to.match(/^warning: a newer backup may exist: .*main.*\nwarning: using the copy in usb\n$/)
+    expect(lab.difference(lab.at('restored'))).to.equal('')
   })
 
   /** Changes a bit of the photos on the server. */

@@ -83,6 +83,11 @@ export interface Search {
   readonly unsearched: readonly string[]
 }
 
+/** The warning about a storage or destination that could not be listed when a backup was chosen. */
+export function gapWarning(reason: string): string {
+  return `a newer backup may exist: ${reason}`
+}
+
 /**
  * Lists the backups with a guest's VMID on the Proxmox storages that are none of its destinations, newest first. Those
  * that are not proven to be its own have `from` set. Finds nothing for other services.
@@ -114,11 +119,15 @@ export function withOtherStorages(backups: readonly Backup[], {found}: Pick<Sear
 }
 
 /**
- * Returns the requested backup, by default the newest usable one, even if its contents have a problem. Returns the
- * failures of `searchBackups`.
+ * Returns the requested backup, by default the newest usable one, even if its contents have a problem. Warns about
+ * the places that could not be listed. Returns the failures of `searchBackups`.
  */
 export function chooseBackup(...search: Parameters<typeof searchBackups>): ResultAsync<Backup, Failure> {
-  return searchBackups(...search).map(({newest}) => newest)
+  const [{installation}] = search
+  return searchBackups(...search).map(({newest, unsearched}) => {
+    for (const reason of unsearched) installation.onWarning?.(gapWarning(reason))
+    return newest
+  })
 }
 
 /**

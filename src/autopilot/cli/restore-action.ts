@@ -68,6 +68,7 @@ export function planRestore(
       const page = inPlace ? 'do/restore-in-place' : 'do/restore'
       return ok<ActionPlan>({
         text: [...reasons, 'Choose the backup to restore.', newerData].join('\n'),
+        warnings: gaps,
         command: restoreCommands([service.name], commands),
         alternatives: options.map(({choice: {backup}, text, toFolder}, index) => ({
           text: `Use backup ${index + 1}`,

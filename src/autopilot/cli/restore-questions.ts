@@ -168,7 +168,7 @@ async function searchCandidates(
   service: ServiceSettings,
 ): Promise<Candidate[]> {
   command.progress.start(`search the backups of ${service.name}`)
-  const {found, verdict} = await command.unwrap(chooseForRestore(autopilot, service, {}))
+  const {found, gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, {}))
   const preferred = optionsOf(verdict).at(-1)!.backup
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
@@ -184,6 +184,8 @@ async function searchCandidates(
   }
 
   command.progress.stop()
+  for (const gap of gaps) await command.warning(gap)
+
   for (const message of failures) await command.warning(`cannot search for missing files: ${message}`)
 
   const searched = compact(candidates.map(({missing}) => missing))

@@ -8,7 +8,7 @@ import type {Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
-import {heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
+import {gapWarning, heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
@@ -54,7 +54,7 @@ export interface RestoreRequest extends BackupChoice, Scope {
 interface RestoreSearch {
   readonly verdict: Choice | Question
   readonly found: readonly Backup[]
-  /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */
+  /** Warnings about the places that could not be searched for a newer backup. */
   readonly gaps: readonly string[]
   /** Judges another backup for the same request, whose paths must be exact. */
   readonly isInDoubt: (id: string) => boolean
@@ -73,7 +73,7 @@ export function chooseForRestore(
   const find = pathFinder(autopilot, service, request)
   return safeTry(async function* () {
     const {found, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
-    const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
+    const gaps = unsearched.map(gapWarning)
     const evidence = evidenceFor(autopilot, service, found, newest)
     const scope = {isMissingOnly, paths: find && request.paths}
     const isInDoubt = (other: string): boolean =>

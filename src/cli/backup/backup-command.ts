@@ -55,7 +55,8 @@ export abstract class BackupCommand<R extends object = object> extends BaseComma
 
   protected async backup(text: string, node?: string): Promise<Backup> {
     const inventory = await this.use(BackupInventoryService)
-    const onSkipped = this.onlyReads ? (warning: Prose) => this.warning(warning) : undefined
-    return this.unwrap(inventory.find(text, defined({node, onSkipped})))
+    const onUnseen = (warning: Prose) => this.warning(warning)
+    const onSkipped = this.onlyReads ? onUnseen : undefined
+    return this.unwrap(inventory.find(text, defined({node, onSkipped, onUnseen})))
   }
 }

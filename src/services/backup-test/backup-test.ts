@@ -18,6 +18,7 @@ import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {isVmidTaken} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
+import {disabledAmong, disabledWarning, unlistedWarning} from '../backup/find.js'
 import {checkNode} from '../lookup/node.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -381,11 +382,10 @@ function bandwidthWarnings(planned: readonly PlannedTest[]): string[] {
     : []
 }
 
-function warningsOf({jobs, unlisted}: AuditFacts): string[] {
+function warningsOf({jobs, storages, unlisted}: AuditFacts): string[] {
   return [
-    ...unlisted.map(
-      ({node, reason, storage}) => `${storage} on ${node} may have newer backups, but cannot be listed: ${reason}`,
-    ),
+    ...unlisted.map(unlistedWarning),
+    ...disabledAmong(storages).map(disabledWarning),
     ...(jobs === undefined
       ? ['cannot read the backup jobs, so a job may back up a test guest. The login needs Sys.Audit on /']
       : []),

@@ -27,6 +27,7 @@ import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {guestsOfJob} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -46,6 +47,8 @@ export interface BackupPlaces extends StorageAccess {
   readonly node?: string
   /** Lets a search or a prune continue without a skipped storage, and receives the warning. By default, they fail. */
   readonly onSkipped?: (warning: Prose) => Promise<void>
+  /** Receives a warning for each other storage that a search for a guest's backup could not see. */
+  readonly onUnseen?: (warning: Prose) => Promise<void>
 }
 
 /** A storage that could not be listed. */
@@ -103,8 +106,7 @@ export class BackupInventoryService extends Service {
 
   /** The names of the disabled backup storages, which the other lists leave out. Empty if they cannot be read. */
   async disabledStorages(): Promise<string[]> {
-    const storages = await this.pve.repository(StorageRepository).list().unwrapOr([])
-    return storages.filter(({content, enabled}) => !enabled && content.includes('backup')).map(({storage}) => storage)
+    return disabledAmong(await this.pve.repository(StorageRepository).list().unwrapOr([]))
   }
 
   /** Lists all backups of the cluster, for a check. It never fails: a storage that cannot be listed is in `unseen`. */
@@ -200,9 +202,40 @@ export class BackupInventoryService extends Service {
       const picked = pickBackup(candidates, reference).mapErr((failed) =>
         failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
       )
+      if (picked.isOk()) await this.#reportUnseen(picked.value, unseen, resources, places)
       if (picked.isOk() || owner === undefined || candidates.length > 0) return picked
       return this.#withPredecessor(picked.error, reference.guest, resources, places)
     })
+  }
+
+  /** Names the storages that may hold a better match. `acceptSkipped` has already named the skipped ones. */
+  async #reportUnseen(
+    chosen: Backup,
+    unseen: readonly UnlistedStorage[],
+    resources: ClusterResources,
+    places: BackupPlaces,
+  ): Promise<void> {
+    const {onUnseen} = places
+    if (onUnseen === undefined) return
+
+    const failed = unseen.filter(({isSkipped}) => !isSkipped)
+    const hidden = await this.#hidingStorages(chosen, resources, places)
+    for (const warning of new Set([...failed, ...hidden].map(unlistedWarning))) await onUnseen(warning)
+
+    for (const storage of await this.disabledStorages()) await onUnseen(disabledWarning(storage))
+  }
+
+  /** The storages that may hide newer backups from this login. Proxmox VE leaves those out without an error. */
+  async #hidingStorages(chosen: Backup, resources: ClusterResources, places: BackupPlaces): Promise<UnlistedStorage[]> {
+    const permissions = await this.pve.repository(AccessRepository).permissions().unwrapOr(undefined)
+    const placed = backupStoragesToList(resources, places)
+    if (permissions === undefined || placed.isErr()) return []
+
+    const restricted = placed.value.requested.filter(({storage}) => !seesBackups(permissions, storage))
+    const {backups, unseen} = await this.listPlaces(resources, restricted, {permissions, vmid: chosen.vmid})
+    const newer = backups.filter(({detailsHidden, time}) => detailsHidden && time > chosen.time)
+    const reason = 'this login lacks Datastore.AllocateSpace there'
+    return [...unseen.filter(({isDenied}) => isDenied), ...newer.map(({node, storage}) => ({node, reason, storage}))]
   }
 
   /** Points to the backups of a deleted guest with the same name, which a rebuilt guest hides. */
@@ -335,6 +368,21 @@ export function skippedBackups({node, storage}: Pick<UnlistedStorage, 'node' | '
 /** `skippedBackups` as a warning. */
 export function skippedBackupsText(place: Pick<UnlistedStorage, 'node' | 'storage'>): Prose {
   return listingWarning(skippedBackups(place))
+}
+
+/** The warning of a command that chooses a backup although a storage could not be listed. */
+export function unlistedWarning({node, reason, storage}: UnlistedStorage): string {
+  return `${storage} on ${node} may have newer backups, but cannot be listed: ${reason}`
+}
+
+/** Like `unlistedWarning`, for a disabled storage. */
+export function disabledWarning(storage: string): string {
+  return `${storage} may have newer backups, but cannot be listed: the storage is disabled`
+}
+
+/** The names of the disabled backup storages. */
+export function disabledAmong(storages: readonly StorageDefinition[]): string[] {
+  return storages.filter(({content, enabled}) => !enabled && content.includes('backup')).map(({storage}) => storage)
 }
 
 /** A skipped storage may hold the backup that `GUEST@WHEN` means, so choosing another one needs `onSkipped`. */

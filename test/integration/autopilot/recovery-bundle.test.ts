@@ -87,6 +87,19 @@ describe('the recovery bundle and the kit', () => {
     expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')
   })
 
+  it('every command that chooses a copy names the destination that it could not list', async () => {
+    await run('backup run')
+    fs.rmSync(at('photos'), {recursive: true})
+    fs.renameSync(at('main'), at('unplugged'))
+    for (const line of ['backup files photos', 'restore photos --to out', 'restore-test photos']) {
+      const {stderr, stdout} = await run(line)
+      expect(stdout + stderr, line).to.match(/a newer backup may exist: .*main/)
+    }
+
+    fs.writeFileSync(at('main'), 'not a folder')
+    expect((await run('recover --from usb --dry-run')).stdout).to.match(/a newer backup may exist: .*main/)
+  })
+
   it('stores the first bundle before the first backup starts', async () => {
     const photos = {
       name: 'photos',

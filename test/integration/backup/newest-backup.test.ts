@@ -41,4 +41,28 @@ describe('the newest backup of a guest', () => {
     await backUp('nas', 'before-upgrade')
     await expectAfterDeletion([newer, older])
   })
+
+  it('every command that chooses a backup names an offline storage once', async () => {
+    const older = await backUp('local')
+    await backUp('nas')
+    await cluster.simulator.faults.add({kind: 'storage-offline', storage: 'nas'})
+    for (const command of [
+      'show',
+      'config',
+      'restore --as clone --storage local-lvm --dry-run',
+      'delete --dry-run',
+      'protect',
+    ]) {
+      const {stderr} = await run(`backup ${command} scratch@latest`)
+      expect(stderr.match(/nas on pve1 may have newer backups/g), command).to.have.length(1)
+    }
+
+    expect((await run('backup show', older)).stderr).to.equal('')
+  })
+
+  it('a disabled storage is named when a backup is chosen', async () => {
+    await backUp('local')
+    await run('storage disable nas --yes')
+    expect((await run('backup show scratch')).stderr).to.contain('nas may have newer backups')
+  })
 })

@@ -4,7 +4,7 @@ import {createHash} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
-import {searchBackups} from '../../backup/lookup.js'
+import {gapWarning, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -38,12 +38,12 @@ export function findVersions(
   isLast: (version: Version) => boolean = () => false,
 ): ResultAsync<Versions, Failure> {
   return safeTry(async function* () {
-    const {found, newest} = yield* searchBackups(autopilot, service)
+    const {found, newest, unsearched} = yield* searchBackups(autopilot, service)
     const isAsTrusted = ({from, isUnauthenticated, state}: Backup): boolean =>
       state !== 'damaged' && from === newest.from && isUnauthenticated === newest.isUnauthenticated
     const searched = new Set<string>()
     const versions: Version[] = []
-    const warnings: string[] = []
+    const warnings = unsearched.map(gapWarning)
     for (const backup of found.filter(isAsTrusted).sort((a, b) => b.time - a.time)) {
       if (searched.has(backup.run)) continue
 

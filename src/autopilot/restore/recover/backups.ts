@@ -10,7 +10,7 @@ import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {isNewer, isTrusted, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
-import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
+import {gapWarning, listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
@@ -30,6 +30,8 @@ interface Search {
   readonly guest: BundledGuest | undefined
   /** The backups that could not be read, in the order of the attempts. Only their copies and older backups are chosen. */
   readonly unreadable?: readonly Backup[]
+  /** Receives a warning for each destination that could not be listed, if a backup is chosen elsewhere. */
+  readonly notes?: Note[]
 }
 
 /**
@@ -40,7 +42,7 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {skipsPrimary = false, guest, unreadable = []}: Search,
+  {skipsPrimary = false, guest, notes, unreadable = []}: Search,
 ): ResultAsync<Choice | Question, Failure> {
   const {settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
@@ -107,6 +109,7 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
+    for (const reason of failures) notes?.push({subject: 'autopilot', message: gapWarning(reason), kind: 'warning'})
     return ok(choice)
   }
 

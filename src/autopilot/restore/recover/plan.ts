@@ -243,6 +243,7 @@ async function chooseFor(
   const found = await findBackups(autopilot, service, {
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
     guest,
+    notes: manual,
   })
   if (found.isErr()) {
     const commands = isInCluster(service) ? compact(bundle.storages.map(({command}) => command)) : []

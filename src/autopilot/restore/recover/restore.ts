@@ -59,8 +59,9 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, bypassed: planned.bypassed, problem: planned.problem}
+    const notes: Note[] = []
     let attempt: Attempt =
-      recorded.substitute ?? asPlanned ?? attemptOf(service, yield* findBackups(autopilot, service, {guest}))
+      recorded.substitute ?? asPlanned ?? attemptOf(service, yield* findBackups(autopilot, service, {guest, notes}))
     const {backup} = attempt
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
@@ -104,7 +105,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     return restored.map((result) => ({
       ...result,
       ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
-      manual: [...skipped, ...(result.manual ?? [])],
+      manual: [...notes, ...skipped, ...(result.manual ?? [])],
     }))
   })
 }

@@ -152,7 +152,12 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   preview(service: ServiceSettings): ResultAsync<TestPreview, Failure> {
     // The sequence number of a restore test decides whether it uses the primary backup or a copy. Pass the number that
     // the next test will have.
-    const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
+    const backup = backupToTest(
+      this.autopilot,
+      service,
+      this.recordedTests(service) + 1,
+      this.autopilot.installation.onWarning,
+    )
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
 
@@ -189,7 +194,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       return err(failed)
     }
 
-    const chosen = await backupToTest(autopilot, service, this.recordedTests(service))
+    const chosen = await backupToTest(autopilot, service, this.recordedTests(service), warn)
     if (chosen.isErr()) return unstarted(notTestable(withDetails(chosen.error, {phase: 'choose'})))
 
     const backup = chosen.value

@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import {isNewer} from '../../backup/catalog/selection.js'
 import {testHistory} from '../../backup/catalog/test-outcome.js'
-import {chooseBackup, knownBackups, searchBackups} from '../../backup/lookup.js'
+import {chooseBackup, gapWarning, knownBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
@@ -15,16 +15,20 @@ const COPY_INTERVAL = 4
 /**
  * Chooses the backup for a service's nth restore test: the newest one, even if it is damaged. Some tests use a copy of
  * it, and these rotate through the copy destinations. Returns the failures of `chooseBackup`.
+ * @param warn receives a warning for each place that could not be listed
  */
 export function backupToTest(
   autopilot: Autopilot,
   service: ServiceSettings,
   number: number,
+  warn: ((text: string) => void) | undefined,
 ): ResultAsync<Backup, Failure> {
   return safeTry(async function* () {
     const search = await searchBackups(autopilot, service)
     const usable = search.map(({newest}) => newest)
-    const listed = search.isOk() ? search.value.found : []
+    const {found: listed, unsearched} = search.unwrapOr({found: [], unsearched: []})
+    for (const reason of unsearched) warn?.(gapWarning(reason))
+
     const newest = [...knownBackups(autopilot, primaryTarget(autopilot.settings, service)), ...listed]
       .filter(({from, place}) => from === undefined && place === undefined)
       .filter(({time}) => !isInFuture(time, autopilot.timing.now()))

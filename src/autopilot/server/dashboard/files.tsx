@@ -22,7 +22,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
   const chosen = (
     c: Context,
     fresh: Autopilot,
-  ): ResultAsync<{verdict: Choice | Question; service: ServiceSettings}, Failure> => {
+  ): ResultAsync<{verdict: Choice | Question; gaps: readonly string[]; service: ServiceSettings}, Failure> => {
     const name = c.req.param('name')
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
@@ -34,7 +34,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
     const id = c.req.query('backup')
     const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
-    return chooseForRestore(fresh, service, request).map(({verdict}) => ({verdict, service}))
+    return chooseForRestore(fresh, service, request).map(({gaps, verdict}) => ({verdict, gaps, service}))
   }
 
   const ask = (c: Context, page: 'download' | 'files', {name}: ServiceSettings, question: Question) =>
@@ -50,9 +50,10 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
 
-    const {service, verdict: choice} = found.value
-    if ('offers' in choice) return ask(c, 'files', service, choice)
+    const {gaps, service, verdict} = found.value
+    if ('offers' in verdict) return ask(c, 'files', service, {...verdict, skipped: [...gaps, ...verdict.skipped]})
 
+    const choice = {...verdict, warnings: [...gaps, ...verdict.warnings]}
     const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
     if (opened.isErr()) return showError(c, opened.error)
 

@@ -13,6 +13,7 @@ import {
 import {asTime} from '../../../cli/output/human.js'
 import {ownerLabel, requireExplicitBackup, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 
@@ -54,7 +55,8 @@ To delete backups according to a retention policy, use "backup prune".`
     const inventory = await this.use(BackupInventoryService)
     const changes = await this.use(BackupChangeService)
     const found = new Map<string, Backup>()
-    const find = (name: string) => inventory.find(name, defined({node: flags.node}))
+    const onUnseen = (warning: Prose) => this.warning(warning)
+    const find = (name: string) => inventory.find(name, defined({node: flags.node, onUnseen}))
     for (const name of await this.withoutAbsent(argv as string[], find)) {
       const backup = await this.unwrap(find(name))
       found.set(`${backup.node} ${backup.volume}`, backup)

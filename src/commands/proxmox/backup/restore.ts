@@ -17,7 +17,7 @@ import {defined} from '../../../domain/defined.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
-import {BackupInventoryService, skippedBackupsText} from '../../../services/backup/find.js'
+import {BackupInventoryService, skippedBackupsText, unlistedWarning} from '../../../services/backup/find.js'
 import {restoredText, restoreQuestion} from '../../../services/backup/restore-text.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
 import {awaitRestores} from '../../../services/backup/running-restores.js'
@@ -87,10 +87,11 @@ Every disk in the backup is restored. A VM's disks go either to their original s
 
     const inventory = await this.use(BackupInventoryService)
     const named = args['backup'] as string | undefined
-    const places = defined({node: flags['backup-node'] as string | undefined})
+    const onUnseen = (warning: Prose) => this.warning(warning)
+    const places = defined({node: flags['backup-node'] as string | undefined, onUnseen})
     const given = named === undefined ? undefined : await this.unwrap(inventory.find(named, places))
     const {backups = [], unseen = []} = given === undefined ? await this.unwrap(inventory.list()) : {}
-    for (const place of unseen) if (place.isSkipped) await this.warning(skippedBackupsText(place))
+    for (const place of unseen) await this.warning(place.isSkipped ? skippedBackupsText(place) : unlistedWarning(place))
 
     const guests = await this.unwrap((await this.use(GuestService)).list(undefined))
     return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
@@ -117,9 +118,10 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const ssh = await createNodeShell(this)
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
-    // A guest is never overwritten with a backup that may not be the one that was meant.
-    const onSkipped = request.inPlace ? undefined : (warning: Prose) => this.warning(warning)
-    const places = defined({...request.places, onSkipped})
+    const onUnseen = (warning: Prose) => this.warning(warning)
+    // A skipped storage may still work, so it has to be asked before a guest is overwritten.
+    const onSkipped = request.inPlace ? undefined : onUnseen
+    const places = defined({...request.places, onSkipped, onUnseen})
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, places, ssh, testRecord}))
     const confirmation = restoreQuestion(plan.prepared)
     const preview = {...plan.preview, source: withCreatedAt(plan.preview.source)}

@@ -1,8 +1,10 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import {failure} from '../../../../src/domain/failure.js'
+import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
+import {StorageRepository} from '../../../../src/repositories/storage/storages.js'
 import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {WEB} from '../../../helpers/backup/audit-facts.js'
@@ -17,10 +19,9 @@ describe('copies of one backup on several storages', () => {
     const storages = ['offsite', 'pbs', 'remote'].map((storage) => ({...common, storage}))
     pve.stub(Inventory).resources.returns(okAsync({nodes: [{node: 'pve1'}], guests: [WEB], storages} as never))
     const row = {vmid: 100, type: 'qemu', time: Date.parse(TIME) / 1000, protected: false} as const
-    pve
-      .stub(BackupRepository)
-      .list.callsFake((_node, storage) => okAsync([{...row, volume: `${storage}:backup/vm/100/${TIME}`}]))
-    return {inventory: pve.service(BackupInventoryService), jobs: pve.stub(JobRepository)}
+    const backups = pve.stub(BackupRepository)
+    backups.list.callsFake((_node, storage) => okAsync([{...row, volume: `${storage}:backup/vm/100/${TIME}`}]))
+    return {pve, backups, row, inventory: pve.service(BackupInventoryService), jobs: pve.stub(JobRepository)}
   }
 
   it("the copy on the storage of the guest's job is listed first and chosen", async () => {
@@ -35,6 +36,25 @@ describe('copies of one backup on several storages', () => {
     for (const name of ['web', 'web@latest', 'web@oldest', 'web@2026-01-01']) {
       expect((await inventory.find(name))._unsafeUnwrap().storage, name).to.equal('pbs')
     }
+  })
+
+  it('a storage that hides a newer backup from the login is named', async () => {
+    const {backups, inventory, jobs, pve, row} = setUp()
+    jobs.list.returns(okAsync([]))
+    pve.stub(StorageRepository).list.returns(okAsync([]))
+    pve.stub(AccessRepository).permissions.returns(okAsync({}))
+    const hidden = {
+      ...row,
+      time: row.time + 1,
+      volume: 'pbs:backup/vm/100/2026-01-02T03:04:06Z',
+      detailsHidden: true,
+    } as const
+    backups.listNames.callsFake((_node, storage) => okAsync(storage === 'pbs' ? [hidden] : []))
+    const warnings: string[] = []
+    const found = await inventory.find('web', {onUnseen: async (warning) => void warnings.push(String(warning))})
+    expect(found._unsafeUnwrap().time).to.equal(TIME)
+    expect(warnings).to.have.length(1)
+    expect(warnings[0]).to.contain('pbs on pve1 may have newer backups')
   })
 
   it('a login that may not read the jobs still finds a copy', async () => {

@@ -2,6 +2,7 @@
 
 import {excludedDisks, nodeFolders} from '../backup/coverage.js'
 import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
+import {attachCommand} from '../device/disk-rules.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
@@ -56,7 +57,8 @@ function leftOutFault(guest: Guest, config: GuestConfig, {key, kind, volume}: Di
   // The next detached disk can get the same key, so the volume names this one.
   if (kind === 'unused') {
     return warning('disk-excluded', 'backups leave out detached disks', {
-      advice: 'Attach it again if you need its data.',
+      advice: 'It may hold the only copy of its data. Attach it again if you need that data.',
+      fix: () => attachCommand(guest.type, guest.vmid, volume),
       paths: [volume],
     })
   }

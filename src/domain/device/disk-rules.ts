@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {commandTopic, guestLabel, guestNoun, type Guest} from '../guest.js'
-import {homelab, prose} from '../text/advice.js'
+import {commandTopic, guestLabel, guestNoun, type Guest, type GuestType} from '../guest.js'
+import {homelab, prose, type Advice} from '../text/advice.js'
 import {formatSize, parseSize} from '../text/size.js'
 import type {DiskKind, GuestDisk} from './disks.js'
 
@@ -94,4 +94,14 @@ export function newSize(guest: Guest, disk: GuestDisk, desired: NewSize): Result
       details: {reason: 'disk-shrink', disk: key, sizeBytes, wantedBytes: bytes},
     },
   )
+}
+
+/**
+ * Suggests attaching a volume to the guest that owns it. Proxmox VE forgets the path of a detached mount point.
+ * @param disk a volume ID, or `unusedN`
+ */
+export function attachCommand(type: GuestType, guest: number | string, disk: string): Advice {
+  return type === 'lxc'
+    ? homelab`proxmox lxc disk attach ${guest} ${disk} --mount /PATH`
+    : homelab`proxmox vm disk attach ${guest} ${disk}`
 }

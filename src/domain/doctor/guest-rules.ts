@@ -1,12 +1,13 @@
 import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
-import {guestLabel, commandTopic, guestArgumentFor, type Guest} from '../guest.js'
+import {attachCommand} from '../device/disk-rules.js'
+import {guestLabel, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
 import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
 import {lockMeaning} from '../task/locks.js'
-import {homelab, prose, runOn} from '../text/advice.js'
+import {homelab, prose, runOn, sentences, type Prose} from '../text/advice.js'
 import {formatSize} from '../text/size.js'
 import {formatTimeWithZone} from '../time/format.js'
 import {type Diagnosis} from './finding.js'
@@ -191,18 +192,34 @@ export function orphanedDisks(storages: readonly StorageOnNode[], guests: readon
   )
 }
 
+/** Never suggests a deletion: after a new installation, these are the disks that survived, and may be in no backup. */
 export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
-  return disks.map(({on: {node, shared, storage}, sizeBytes, vmid, volume}) => ({
-    code: 'disk-orphaned',
-    severity: 'notice',
-    subject: volume,
-    message: `disk without a guest: there is no VMID ${vmid}`,
-    evidence: [
-      ...(sizeBytes === undefined ? [] : [formatSize(sizeBytes)]),
-      shared ? 'shared storage: does another cluster use it?' : `on ${node}`,
-    ].join(', '),
-    fix: homelab`proxmox api delete /nodes/${node}/storage/${storage}/content/${volume.replaceAll('/', '%2F')} --wait`,
-  }))
+  return disks.map(({on: {node, shared}, sizeBytes, vmid, volume}) => {
+    const size = sizeBytes === undefined ? '' : `${formatSize(sizeBytes)}, `
+    const place = shared ? 'on shared storage, so another cluster may use it' : `on ${node}`
+    return {
+      code: 'disk-orphaned',
+      severity: 'notice',
+      subject: volume,
+      message: `disk without a guest: there is no VMID ${vmid}`,
+      evidence: sentences(size + place, orphanAdvice(vmid, volume)),
+      fix: homelab`proxmox backup list ${vmid}`,
+    }
+  })
+}
+
+function orphanAdvice(vmid: number, volume: string): Prose {
+  if (/-cloudinit(?:\.\w+)?$/.test(volume)) return 'It is the cloud-init drive of a lost VM, and holds no user data'
+
+  // Proxmox VE lists every volume without a guest as a VM disk, so only the name can rule out a guest type.
+  const mayBeOfVm = !/[:/](?:subvol|basevol)-/.test(volume)
+  const mayBeOfContainer = !/\.(?:qcow2|vmdk)$/.test(volume)
+  return sentences(
+    "It may hold the only copy of a lost guest's data",
+    `First restore that guest under VMID ${vmid}, or create one with --vmid ${vmid}`,
+    mayBeOfVm && prose`To attach the disk to a VM: ${attachCommand('qemu', vmid, volume)}`,
+    mayBeOfContainer && prose`To attach the disk to a container: ${attachCommand('lxc', vmid, volume)}`,
+  )
 }
 
 /** A disk that was detached from its guest and kept. */
@@ -233,8 +250,12 @@ export function unusedDiskFindings(
       subject: name,
       part: key,
       message: `unused disk ${key}`,
-      evidence: `${volume}${size === undefined ? '' : `, ${formatSize(size)}`}`,
-      fix: homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`,
+      evidence: sentences(
+        size === undefined ? volume : `${volume}, ${formatSize(size)}`,
+        'It may hold the only copy of its data, for example after a restore or rollback',
+        'Attach it, unless it is an old copy of a disk in use',
+      ),
+      fix: attachCommand(guest.type, name, volume),
     }
   })
 }

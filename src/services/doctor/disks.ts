@@ -12,7 +12,7 @@ import {Inventory} from '../lookup/inventory.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {evaluateResults, valuesOf} from './results.js'
 
-/** Finds disks that no guest uses. Their fix deletes them, so none is reported unless every guest could be read. */
+/** Finds disks that no guest uses. Any guest may use any disk, so none is reported unless every guest could be read. */
 export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
   const repository = facts.pve.repository(GuestRepository)
   const inventory = facts.pve.repository(Inventory)

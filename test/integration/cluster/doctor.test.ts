@@ -148,6 +148,32 @@ describe('doctor', () => {
       })
     }
 
+    for (const [topic, source, slot] of [
+      ['vm', '--empty', 'scsi1'],
+      ['lxc', 'debian-12', 'mp0'],
+    ] as const) {
+      it(`the advice of doctor attaches an orphaned or unused disk (${topic})`, async () => {
+        const follow = async (line: string) => {
+          const {exitCode, stderr} = await run(commandsOf(line)[0]!)
+          expect(exitCode, stderr).to.equal(0)
+        }
+
+        const data = '-d vmid=9999 -d filename=vm-9999-disk-0 -d size=1G'
+        await follow(`homelab proxmox api post /nodes/pve1/storage/local-lvm/content ${data}`)
+        const [orphaned] = (await examine(['--check', 'disks'])).findings
+        await follow(String(orphaned!.fix))
+        await follow(`homelab proxmox ${topic} create found ${source} --vmid 9999 --node pve1 --storage local-lvm`)
+        await follow(new RegExp(`homelab proxmox ${topic} [^.]+`).exec(String(orphaned!.evidence))![0])
+        expect(guests().get(9999)!.config[slot]).to.contain(volume)
+
+        await follow(`homelab proxmox ${topic} disk detach found ${slot}`)
+        await cluster.simulator.advance(60)
+        const [unused] = (await examine(['--check', 'disks'])).findings
+        await follow(String(unused!.fix))
+        expect(guests().get(9999)!.config[slot]).to.contain(volume)
+      })
+    }
+
     it("a disk in another guest's snapshot is neither reported nor deleted", async () => {
       await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
       snapshot('nas:103/vm-103-disk-0.qcow2')
@@ -201,8 +227,8 @@ describe('doctor', () => {
 
     await run(['proxmox', 'backup', 'run', '--all', '--storage', 'nas'])
     const after = await examine([], ROOT)
-    // Two guests have their disks on the only NAS, which no command can fix.
-    expect([after.exitCode, after.findings.map(({code}) => code)]).to.deep.equal([0, ['same-storage']])
+    // Two guests have their disks on the only NAS, which no command can fix. Only its owner can judge the orphan.
+    expect([after.exitCode, after.findings.map(({code}) => code)]).to.deep.equal([0, ['same-storage', 'disk-orphaned']])
   })
   it('checks the other nodes while one does not answer', async () => {
     await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})

@@ -300,9 +300,21 @@ describe('doctor: storages', () => {
     const disk = (vmid: number, content = 'images') => ({volume: `nas:${vmid}/vm-${vmid}-disk-0.raw`, content, vmid})
     const nas = storage('nas', 'pve1', {shared: true, volumes: [disk(100), disk(999), disk(998, 'backup')]})
     expect(diskFindings(orphanedDisks([nas], [DB])).map(({fix}) => plain(fix))).to.deep.equal([
-      'homelab proxmox api delete /nodes/pve1/storage/nas/content/nas:999%2Fvm-999-disk-0.raw --wait',
+      'homelab proxmox backup list 999',
     ])
   })
+
+  for (const [volume, topics] of Object.entries({
+    'tank:vm-999-disk-0': ['vm', 'lxc'],
+    'tank:subvol-999-disk-0': ['lxc'],
+    'tank:999/vm-999-disk-0.qcow2': ['vm'],
+    'tank:999/vm-999-cloudinit.qcow2': [],
+  })) {
+    it(`doctor suggests attaching ${volume} only to the guest types that can use it`, () => {
+      const [finding] = diskFindings([{volume, vmid: 999, on: storage('tank', 'pve1', {})}])
+      expect(String(finding!.evidence).match(/\w+(?= disk attach 999 )/g) ?? []).to.deep.equal(topics)
+    })
+  }
 })
 
 describe('doctor: guests', () => {
@@ -330,8 +342,8 @@ describe('doctor: guests', () => {
         subject: 'dns',
         part: 'unused0',
         message: 'unused disk unused0',
-        evidence: `${volume}, 1 KiB`,
-        fix: 'homelab proxmox lxc disk remove dns unused0',
+        evidence: `${volume}, 1 KiB. It may hold the only copy of its data, for example after a restore or rollback. Attach it, unless it is an old copy of a disk in use`,
+        fix: `homelab proxmox lxc disk attach dns ${volume} --mount /PATH`,
       },
     ])
   })

@@ -2,6 +2,7 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {excludedDisks, nodeFolders, type ExcludedDisk} from '../../../domain/backup/coverage.js'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
+import {attachCommand} from '../../../domain/device/disk-rules.js'
 import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
@@ -64,11 +65,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
     .filter(({kind}) => !WITHOUT_DATA.has(kind))
     .map(({key: name, kind}): Component => {
       if (kind === 'unused') {
-        const remedy =
-          type === 'lxc'
-            ? homelab`proxmox lxc disk attach ${vmid} ${name} --mount /PATH`
-            : homelab`proxmox vm disk attach ${vmid} ${name}`
-        return {name, leftOut: 'the disk is detached from the guest', remedy}
+        return {name, leftOut: 'the disk is detached from the guest', remedy: attachCommand(type, vmid, name)}
       }
 
       const reason = reasons.get(name)

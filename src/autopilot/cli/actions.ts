@@ -15,7 +15,7 @@ import {kindOf} from '../platforms/service-kinds.js'
 import {RestoreTests} from '../restore/restore-tests/runs.js'
 import type {Action, ActionPlan} from '../server/dashboard/site.js'
 import {previewUpdate} from '../updates/preview.js'
-import {RollbackRuns} from '../updates/rollback.js'
+import {plannedEffects, RollbackRuns} from '../updates/rollback.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
 
@@ -95,13 +95,16 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       fits: isUpdated,
       ...run('rollback', ['rollback'], async (service, autopilot) => {
         const updater = await autopilot.updaters.of(service)
-        const found = updater.isErr()
-          ? err(updater.error)
-          : await autopilot.part(RollbackRuns).find(service, updater.value)
-        return found.map((point) => {
-          const loss = hasOnlyImages(point.id) ? '' : '. All data written since then will be lost'
-          return `This will ${rollbackText(service.name, point)}${loss}`
-        })
+        if (updater.isErr()) return err(updater.error)
+
+        const found = await autopilot.part(RollbackRuns).find(service, updater.value)
+        if (found.isErr()) return err(found.error)
+
+        const loss = hasOnlyImages(found.value.id) ? '' : '. All data written since then will be lost'
+        const effects = await plannedEffects(updater.value, found.value)
+        return effects.map((lines) =>
+          [`This will ${rollbackText(service.name, found.value)}${loss}`, ...lines].join('\n'),
+        )
       }),
     },
     restore: {

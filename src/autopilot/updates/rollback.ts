@@ -173,6 +173,8 @@ export interface Rollback {
   readonly wayBack: string
   readonly time: string
   readonly restored?: RestoredData
+  /** How to attach the volumes that the rollback has detached. */
+  readonly notes?: readonly Prose[]
 }
 
 declare module '../core/runs/step-data.js' {
@@ -211,11 +213,12 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
 
   protected notice(result: Result<Rollback, Failure>): Notice {
     return result.match(
-      ({restored, time}): Notice => {
+      ({notes, restored, time}): Notice => {
+        const hint = restored?.summary ?? (notes && sentences(...notes))
         const date = zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))
         return {
           event: 'rollback_executed',
-          failure: {message: `rolled back to the state of ${date}`, ...(restored && {hint: restored.summary})},
+          failure: {message: `rolled back to the state of ${date}`, ...defined({hint})},
         }
       },
       (failed) => ({event: 'update_failed', failure: failed}),
@@ -242,17 +245,32 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
 
     const {id, time} = to.value.wayBack
     options.onPhase?.(`${service.name}: undo the update`)
+    // The rollback itself reports what prevents it.
+    const effects = await updater.value.rollbackEffects?.(to.value.wayBack)
+    const notes = effects?.isOk() ? effects.value.notes : []
+
     const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
-    return rollback
-      .map((restored) => ({
-        service: service.name,
-        run,
-        wayBack: id,
-        time: new Date(time).toISOString(),
-        ...defined({restored}),
-      }))
-      .mapErr((failed) => ({...failed, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}))
+    if (rollback.isErr()) {
+      const failed: Failure = {...rollback.error, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}
+      const mayLackVolumes = notes.length > 0 && rollback.error.kind === 'check-failed'
+      return err(mayLackVolumes ? {...failed, hint: sentences(...notes, failed.hint)} : failed)
+    }
+
+    return ok({
+      service: service.name,
+      run,
+      wayBack: id,
+      time: new Date(time).toISOString(),
+      ...defined({restored: rollback.value}),
+      ...(notes.length > 0 && {notes}),
+    })
   }
+}
+
+/** The lines of a rollback's plan that name the volumes it rewinds or detaches. Fails if it would be refused. */
+export async function plannedEffects(updater: Updater, to: RollbackPoint): Promise<Result<readonly string[], Failure>> {
+  const effects = await updater.rollbackEffects?.(to)
+  return effects?.map(({planned}) => planned) ?? ok([])
 }
 
 function notRestored(backup: string, failed: Failure): Failure {

@@ -3,7 +3,7 @@ import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
-import {RollbackRuns} from '../../autopilot/updates/rollback.js'
+import {plannedEffects, RollbackRuns} from '../../autopilot/updates/rollback.js'
 import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
@@ -37,10 +37,11 @@ export default class AutopilotRollback extends AutopilotCommand {
     const updater = await this.unwrap(autopilot.updaters.of(service!))
     const runs = autopilot.part(RollbackRuns)
     const rollbackPoint = await this.unwrap(runs.find(service!, updater))
+    const effects = this.unwrap(await plannedEffects(updater, rollbackPoint))
     if (flags['dry-run']) {
       const backup = autopilot.part(UpdateBackups).find(rollbackPoint.run, service!)
       const createdAt = new Date(rollbackPoint.time).toISOString()
-      const lines = [`would ${rollbackText(args.service, rollbackPoint)}`]
+      const lines = [`would ${rollbackText(args.service, rollbackPoint)}`, ...effects]
       if (backup !== undefined) {
         const action = flags['restore-data'] ? 'restore' : 'offer to restore'
         lines.push(
@@ -54,6 +55,7 @@ export default class AutopilotRollback extends AutopilotCommand {
         wayBack: rollbackPoint.id,
         createdAt,
         ...(backup && {backup: backup.id}),
+        ...(effects.length > 0 && {effects}),
       }
       return this.present(preview, {text: lines.join('\n  ')})
     }
@@ -65,6 +67,8 @@ export default class AutopilotRollback extends AutopilotCommand {
       const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }
+
+    for (const line of effects) this.note(line)
 
     await confirm(this, `Do you want to ${rollbackText(args.service, rollbackPoint)}?`, flags)
     return this.report(autopilot, 1, ROLLBACKS, (onDone, onPhase) =>

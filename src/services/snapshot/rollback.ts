@@ -1,5 +1,9 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
+import {asSavedValues} from '../../domain/backup/root-settings.js'
+import {volumeFates, type VolumeFate} from '../../domain/backup/volume-fates.js'
+import {detachedNotes, volumeWarnings} from '../../domain/backup/volume-text.js'
 import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
@@ -38,6 +42,9 @@ export interface RollbackPreview {
   readonly createdAt?: string
   /** True if the guest runs after the rollback. */
   readonly start: boolean
+  readonly volumes: readonly VolumeFate[]
+  /** How to attach the volumes that the rollback detaches. */
+  readonly notes?: readonly Prose[]
 }
 
 /** The inputs of one rollback. */
@@ -50,7 +57,7 @@ interface Rollback {
   readonly run: boolean
 }
 
-export interface RolledBack extends SnapshotChange {
+export interface RolledBack extends SnapshotChange, Pick<RollbackPreview, 'notes'> {
   readonly previousStatus: string
 }
 
@@ -74,24 +81,41 @@ export class SnapshotRollbackService extends Service {
       const state = yield* readSnapshotState(this.pve, listed)
       const {config, guest, set, status} = state
       const snapshot = yield* findSnapshotByName(guest, set, name)
-      const refusal =
-        templateObstacle(guest, config) ?? lockObstacle(guest, config) ?? (await this.#storageObstacle(state, snapshot))
+      const refusal = templateObstacle(guest, config) ?? lockObstacle(guest, config)
       if (refusal !== undefined) return err(refusal)
+
+      const saved = yield* this.#snapshots.config(guest, snapshot.name)
+      const obstacle = await this.#storageObstacle(state, snapshot, saved)
+      if (obstacle !== undefined) return err(obstacle)
+
+      const values = asSavedValues(config)
+      const volumes = volumeFates({
+        operation: 'rollback',
+        type: guest.type,
+        vmid: guest.vmid,
+        current: {now: values, next: values},
+        target: asSavedValues(saved),
+      })
+      const detached = detachedNotes(guest, volumes, saved)
+      const notes = detached.length > 0 ? detached : undefined
 
       const run = start ?? status !== 'stopped'
       const {createdAt, ram} = snapshot
+      const warnings = volumeWarnings(guest.type, volumes)
+      if (ram && !run) warnings.push('the memory in the snapshot is discarded; to restore it, use --start')
+
       const command = guestCommand(guest.type, 'rollback', [guest.vmid, snapshot.name], run ? {start: true} : {})
       return ok(
         makePlan({
-          preview: {snapshot: snapshot.name, ...(createdAt !== undefined && {createdAt}), start: run},
+          preview: defined({snapshot: snapshot.name, createdAt, start: run, volumes, notes}),
           destructive: true,
-          warnings: ram && !run ? [`the memory in the snapshot is discarded; to restore it, use --start`] : [],
+          warnings,
           commands: [{node: guest.node, command}],
           apply: (options) =>
             retryIfLocked(
               () => this.#rollback({guest, status, snapshot, run}, options),
               (failed) => isGuestLockTimeout(failed) && failed.details?.rolledBack !== true,
-            ),
+            ).map((done) => ({...done, ...defined({notes})})),
         }),
       )
     })
@@ -136,11 +160,12 @@ export class SnapshotRollbackService extends Service {
    * Checks that the storages of the snapshot's disks allow the rollback. Storages that the login may not see are left
    * to the server's own checks.
    */
-  async #storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
-    const read = await this.#snapshots.config(guest, target.name)
-    if (read.isErr()) return read.error
-
-    const disks = disksInSnapshot(guest.type, read.value)
+  async #storageObstacle(
+    {guest, set}: SnapshotState,
+    target: Snapshot,
+    saved: SnapshotState['config'],
+  ): Promise<Failure | undefined> {
+    const disks = disksInSnapshot(guest.type, saved)
     const needed = compact(disks.map(({storage}) => storage))
     const seen = await this.#storages
       .list(guest.node, [guest.type === 'qemu' ? 'images' : 'rootdir'], needed)
@@ -165,7 +190,7 @@ export class SnapshotRollbackService extends Service {
     }
 
     const rules = (await this.pve.repository(StorageRepository).snapshotRules()).unwrapOr(new Map())
-    const configs = new Map([[target.name, read.value]])
+    const configs = new Map([[target.name, saved]])
     const isLimited = disks.some((disk) => {
       const rule = rules.get(disk.storage ?? '')
       return rule !== undefined && newestOnly(rule, disk)

@@ -82,6 +82,14 @@ describe('autopilot update', () => {
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
   })
 
+  it('a rollback names a disk that is newer than the update, and says how to attach it', async () => {
+    lab.configure(GOOD)
+    await lab.run('update')
+    await lab.cluster.run(['proxmox', 'vm', 'disk', 'add', 'db', 'local-lvm:1', '--slot', 'scsi5'])
+    expect(await lab.text('rollback', 'db', '--dry-run')).to.match(/rewind scsi0 .*scsi5 \S+ will be detached/s)
+    expect(await lab.text('rollback', 'db', '--yes')).to.match(/vm disk attach 100 \S+ --slot scsi5/)
+  })
+
   it('a dry run of update neither prompts nor changes anything', async () => {
     const vmid = lab.configure(GOOD)
     expect(await lab.text('update', '--dry-run')).to.contain('would install the updates of db')

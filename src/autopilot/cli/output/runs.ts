@@ -67,11 +67,11 @@ export const UPDATES: RunTexts<UpdateResult> = {
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
   output: withCreatedAt,
-  done: ({restored, service, time, wayBack: rollbackPointId}) => {
+  done: ({notes = [], restored, service, time, wayBack: rollbackPointId}) => {
     const headline = hasOnlyImages(rollbackPointId)
       ? `${service}: rolled back to its images from ${asTime(time)}`
       : `${service}: rolled back to its state from ${asTime(time)}`
-    return restored ? prose`${headline}\n${restored.summary}` : headline
+    return joinProse([headline, restored?.summary, ...notes], '\n')
   },
   nothing: 'nothing to roll back',
 }

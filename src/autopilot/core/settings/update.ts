@@ -1,5 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {RemoteHost} from '../programs/program.js'
@@ -198,7 +199,17 @@ export interface RollbackProvider {
   deleteRollbackPoint(to: RollbackPoint): Promise<Result<void, Failure>>
 }
 
+/** What a rollback does to the volumes of a guest. */
+export interface RollbackEffects {
+  /** The lines of its plan. */
+  readonly planned: readonly string[]
+  /** The lines of its result, which say how to attach the volumes that it detaches. */
+  readonly notes: readonly Prose[]
+}
+
 export interface Updater extends Installer, RollbackProvider {
+  /** Fails with the reason why the rollback would be refused. */
+  rollbackEffects?(to: RollbackPoint): Promise<Result<RollbackEffects, Failure>>
   /** True if the service is a guest that is known to be powered off. */
   isStopped?(): Promise<boolean>
   /** The type of health check to skip after `probe`, because it would report a container that was stopped on purpose. */

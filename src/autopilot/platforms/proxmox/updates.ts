@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {volumeSteps, volumeWarnings} from '../../../domain/backup/volume-text.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {prose} from '../../../domain/text/advice.js'
@@ -21,8 +22,9 @@ import type {
   AvailableUpdate,
   Installer,
   ProgramUpdate,
-  Updater,
+  RollbackEffects,
   RollbackPoint,
+  Updater,
 } from '../../core/settings/update.js'
 import {ProgramInstaller} from '../../updates/installer.js'
 import {pluginInstaller} from '../../updates/plugin.js'
@@ -142,6 +144,16 @@ export class GuestUpdates extends Service implements Updater {
         .plan(guest, id, true)
         .andThen((plan) => plan.apply(this.options))
       return rolled.map(() => undefined)
+    })
+  }
+
+  rollbackEffects({id}: RollbackPoint): Promise<Result<RollbackEffects, Failure>> {
+    return this.withGuest(async (guest) => {
+      const plan = await this.pve.service(SnapshotRollbackService).plan(guest, id, true)
+      return plan.map(({preview: {notes = [], volumes}}) => ({
+        planned: [...volumeSteps(volumes), ...volumeWarnings(guest.type, volumes)],
+        notes,
+      }))
     })
   }
 

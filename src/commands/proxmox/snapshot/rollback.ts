@@ -6,15 +6,16 @@ import {confirmByName, guestActionFlags, isSelection, selectGuests} from '../../
 import {asTime} from '../../../cli/output/human.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {volumeSteps} from '../../../domain/backup/volume-text.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import {prose} from '../../../domain/text/advice.js'
+import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {SnapshotRollbackService, type RollbackPreview, type RolledBack} from '../../../services/snapshot/rollback.js'
 
 type SnapshotRollbackOutput = SnapshotOutput<RollbackPreview, RolledBack>
 
 export default class SnapshotRollback extends BaseCommand<SnapshotRollbackOutput> {
   static override summary = 'Roll back a guest to a snapshot.'
-  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. To roll back several guests to snapshots with the same name, list the guests before the snapshot, or use -l or --all.
+  static override description = `A rollback discards all disk and configuration changes made since the snapshot. It also rewinds disks that backups leave out, and detaches disks that were added since. To confirm the rollback, type the guest's name or pass --yes. To roll back several guests to snapshots with the same name, list the guests before the snapshot, or use -l or --all.
 
 A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest for a rollback, the command checks for locks, missing storages and storage limitations.
 
@@ -79,12 +80,14 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
   }
 }
 
-function plannedText({createdAt, snapshot, start}: RollbackPreview, guest: Guest): string {
+function plannedText({createdAt, snapshot, start, volumes}: RollbackPreview, guest: Guest): string {
   const date = createdAt === undefined ? '' : ` (${asTime(createdAt)})`
   const after = start ? 'running' : 'stopped'
-  return `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
+  const headline = `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
+  return [headline, ...volumeSteps(volumes)].join('\n  ')
 }
 
-function rolledBackText(changed: RolledBack): string {
-  return changed.upid ?? `${guestLabel(changed)} was rolled back to ${changed.snapshot} and is ${changed.status}`
+function rolledBackText(changed: RolledBack): Prose {
+  const {notes = [], snapshot, status, upid} = changed
+  return upid ?? joinProse([`${guestLabel(changed)} was rolled back to ${snapshot} and is ${status}`, ...notes], '\n')
 }

@@ -1,9 +1,9 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Backup} from '../../../domain/backup/backup.js'
-import {excludedDisks} from '../../../domain/backup/coverage.js'
+import {asSavedValues} from '../../../domain/backup/root-settings.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {volumeFates} from '../../../domain/backup/volume-fates.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
-import {isCloudInitVolume} from '../../../domain/device/disks.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
 import {commandTopic, type Guest} from '../../../domain/guest.js'
 import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
@@ -172,13 +172,11 @@ function backupGap(
 
     // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))
-    const excluded = new Set(excludedDisks(guest.type, values).map(({key}) => key))
-    const saved = volumesToDelete(guest, values).filter(({key = ''}) => !excluded.has(key) && !key.startsWith('unused'))
     // A disk whose removal is pending is missing from the configuration.
     const {config, running} = yield* readState(reader, guest)
-    const lost = [...volumesToDelete(guest, config), ...volumesToDelete(guest, running)]
-      .filter(({volume}) => !isCloudInitVolume(volume) && !saved.some((disk) => disk.volume === volume))
-      .map(({key}) => key)
+    const current = {now: asSavedValues(running), next: asSavedValues(config)}
+    const fates = volumeFates({operation: 'delete', type: guest.type, vmid: guest.vmid, current, target: values})
+    const lost = fates.filter(({unsaved}) => unsaved).map(({key}) => key)
     return ok(lost.length === 0 ? undefined : `its newest backup does not contain ${[...new Set(lost)].join(', ')}`)
   })
 }
